@@ -180,7 +180,7 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
       expect((await receive('heir')).messages).toMatchObject([{ offset: 0 }]);
     }));
 
-  test('CL4: a queue that was used while the clock was ahead expires after its next use', () =>
+  test('CL6: a queue that was used while the clock was ahead expires after its next use', () =>
     onServer(store, async (server) => {
       server.stepClock(YEAR_MS);
       await ok(server, 'PUT /v1/queues/q', { expires: '20s' });
@@ -196,7 +196,7 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
       }
     }));
 
-  test('CL4: an idle queue and an idle group forward their dead letters without a request', () =>
+  test('CL7: an idle queue and an idle group forward their dead letters without a request', () =>
     onServer(store, async (server) => {
       const group = '/v1/streams/s/groups/g';
       await ok(server, 'PUT /v1/queues/dead');
@@ -211,7 +211,7 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
       expect((await ok(server, 'GET /v1/queues/dead')).depth).toBe(2);
     }));
 
-  test('CL4: an idle queue does not expire because the clock was behind for a while', () =>
+  test('CL6 CL7: an idle queue does not expire because the clock was behind for a while', () =>
     onServer(store, async (server) => {
       await ok(server, 'PUT /v1/queues/q', { expires: '1h' });
       await publish(server, '/v1/queues/q');

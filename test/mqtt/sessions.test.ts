@@ -69,13 +69,27 @@ describe.each(STORES)('%s', (store) => {
     expect(await restarted.resume('d')).toMatchObject({ returnCode: 0, sessionPresent: false });
   });
 
-  test('CL1: a session expires although the clock was set back', { tags: 'slow' }, async () => {
+  test('CL6: a session expires although the clock was set back', { tags: 'slow' }, async () => {
     const { api, device } = await started({ expiryMs: 5_000 });
     await device.leave();
     await passSeconds(api, 1);
     api.clock.set(api.clock.nowMs() - 86_400_000);
     await passSeconds(api, 10);
     await reaches(api, undefined);
+  });
+
+  test('CL6: a session survives a step back that is undone', async () => {
+    const { api, server, device, app } = await started({ expiryMs: 3_600_000 });
+    await device.leave();
+    await app.publish('t', 'a');
+    await passSeconds(api, 1);
+    for (const stepMs of [-86_400_000, 86_400_000]) {
+      api.clock.set(api.clock.nowMs() + stepMs);
+      await passSeconds(api, 3);
+    }
+    const resumed = await server.resume('d');
+    expect(resumed.sessionPresent).toBe(true);
+    expect(await resumed.text(1)).toBe('a');
   });
 
   test('MT13: a message without a topic is dead-lettered, and no redrive enters the queue', async () => {

@@ -5,6 +5,7 @@ import type { RawNumber } from '../filter/raw-json.ts';
 import { type DeliveryRow, partsOfRow, REASONS, runsOfRows } from '../groups/delivery-row.ts';
 import { isLastFailure } from '../groups/fail-delivery.ts';
 import {
+  causeOf,
   type Explanation,
   explanationOf,
   storedReason,
@@ -143,7 +144,7 @@ export function deathReasonOf(row: DeliveryRow, policy: RetryPolicy): DeathReaso
     return DEATH_REASONS.find((reason) => reason === row.reason) ?? 'delivery_limit';
   const isLimit =
     row.reason === REASONS.delayLimit ||
-    (explanationOf(row.reason).reason !== REASONS.rejected && isLastFailure(row, policy));
+    (causeOf(row.reason) !== REASONS.rejected && isLastFailure(row, policy));
   return isLimit ? 'delivery_limit' : 'rejected';
 }
 
@@ -165,9 +166,9 @@ export function errorsOf(rows: readonly DeliveryRow[], runs: OffsetRuns): Pick<C
 
 /** The fields of a death for a text of {@link errorsOf}. */
 export function errorFieldsOf(stored: string): Partial<Death> {
-  const { reason, error: { type, message, requestId } = {} } = explanationOf(stored);
+  const { reason, isLookalike, error: { type, message, requestId } = {} } = explanationOf(stored);
   return {
-    ...(!DEFAULT_REASONS.includes(reason) && { error: reason }),
+    ...((isLookalike || !DEFAULT_REASONS.includes(reason)) && { error: reason }),
     ...(type && { 'error-type': type }),
     ...(message && { 'error-message': message }),
     ...(requestId && { 'request-id': requestId }),

@@ -26,7 +26,7 @@ export type RowClass = 'open' | 'parked' | 'dead' | `lane${number}`;
 
 export interface Failure {
   readonly atMs: number;
-  /** Can include the handler's error. Pass it through `explanationOf` before showing or comparing it. */
+  /** Can include the handler's error. Pass it through `explanationOf` to show it, and `causeOf` to compare it. */
   readonly reason: string;
 }
 
@@ -103,7 +103,7 @@ export type DeliveryHistory = Pick<
   DeliveryRow,
   'failures' | 'expiries' | 'delays' | 'reason' | 'history'
 > &
-  Partial<Pick<DeliveryRow, 'dueMs' | 'rank'>>;
+  Partial<Pick<DeliveryRow, 'dueMs' | 'rank' | 'merged'>>;
 
 /** The 1-based attempt number, including the expiries of the current claim (SPEC S9). */
 export function attemptOf(past: DeliveryHistory, claimExpiries: number): number {
@@ -125,12 +125,17 @@ export function asOpenRow({ isParked: _parked, lane: _lane, ...row }: DeliveryRo
   return row;
 }
 
+/** Whether the parts of a merged row still have their own reasons, because it has not failed since the merge. */
+export function showsPartReasons({ reason, history }: Omit<RowPart, 'runs'>): boolean {
+  return reason === '' && history.length === 0;
+}
+
 /** The row's messages by their full history. */
 export function partsOfRow({ runs, reason, history, merged }: DeliveryRow): readonly RowPart[] {
   if (merged === undefined) return [{ runs, reason, history }];
   return merged.map((part) => ({
     runs: part.runs,
-    reason: reason === '' && history.length === 0 ? part.reason : reason,
+    reason: showsPartReasons({ reason, history }) ? part.reason : reason,
     history: [...part.history, ...history].slice(-HISTORY_MAX),
   }));
 }

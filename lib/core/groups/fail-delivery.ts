@@ -11,8 +11,15 @@ import {
   FRESH,
   HISTORY_MAX,
   REASONS,
+  showsPartReasons,
 } from './delivery-row.ts';
-import { explanationOf, type HandlerError, storedReason } from './failure-reason.ts';
+import {
+  causeOf,
+  explanationOf,
+  type HandlerError,
+  isServiceReason,
+  storedReason,
+} from './failure-reason.ts';
 import { backOffMs, type RetryPolicy } from './group.ts';
 import type { Moved } from './row-moves.ts';
 import { shortHash } from './short-hash.ts';
@@ -38,6 +45,8 @@ export interface Rejection {
   readonly delayMs?: number;
   /** Supplied by the client; may be empty. */
   readonly reason: string;
+  /** Set by {@link withLookalikeMark}. */
+  readonly isLookalike?: true;
   /** The class of a worker's error, or the details from a push target's response. */
   readonly error?: HandlerError | undefined;
   /** A push target refused the messages, which remember it. Released ones then wait (SPEC PU15). */
@@ -49,6 +58,14 @@ export interface Rejection {
 }
 
 export const RELEASE: Rejection = { kind: 'released', reason: '' };
+
+/** Keeps a worker's text from being taken for the service's own observation (SPEC S23). */
+export function withLookalikeMark(rejection: Rejection): Rejection {
+  const { reason, isCrash, refusal } = rejection;
+  return isCrash || refusal || !isServiceReason(reason)
+    ? rejection
+    : { ...rejection, isLookalike: true };
+}
 
 /** Applies a nack, a release or a lease expiry. */
 export function rejectDelivery(
@@ -70,16 +87,19 @@ function failDelivery(past: DeliveryHistory, rejection: Rejection, context: Fail
   const spared = isCrash && (sparedForMs !== undefined || isSpared(past, context)) ? 1 : 0;
   const failures = past.failures + 1 - spared;
   const expiries = past.expiries + context.expiries + spared;
-  const isDead =
-    (!spared && isLastFailure({ failures, expiries }, policy)) || rejection.kind === 'terminal';
+  const isLast = !spared && isLastFailure({ failures, expiries }, policy);
+  const isTerminal = rejection.kind === 'terminal';
+  const isDead = isLast || isTerminal;
   const usual = isDead && rejection.kind === 'failed' ? REASONS.deliveryLimit : REASONS.rejected;
   const reason = storedReason({ ...rejection, reason: rejection.reason || usual });
   const dueMs = isDead ? nowMs : nowMs + (sparedForMs ?? retryDelayMs(context, failures));
   return {
     state: isDead ? 'dead' : 'ready',
     dueMs,
-    failures,
-    expiries,
+    // The counters give the cause of death (SPEC DL9), so a rejection keeps its attempts without reaching the limit.
+    ...(isLast && isTerminal
+      ? { failures: 0, expiries: failures + expiries }
+      : { failures, expiries }),
     delays: past.delays,
     reason,
     history: appendHistory(past, { atMs: nowMs, reason }),
@@ -121,12 +141,12 @@ function refuseDelivery(
 /** Not counted as an attempt (SPEC S7). */
 function delayDelivery(
   past: DeliveryHistory,
-  { delayMs = 0, reason: statedReason }: Rejection,
+  { delayMs = 0, reason: stated, isLookalike }: Rejection,
   { policy, nowMs, expiries }: FailureContext,
 ): Moved {
   const delays = past.delays + 1;
   const isDead = policy.maxDelays !== undefined && delays > policy.maxDelays;
-  const reason = isDead ? REASONS.delayLimit : statedReason;
+  const reason = isDead ? REASONS.delayLimit : storedReason({ reason: stated, isLookalike });
   return {
     state: isDead ? 'dead' : 'ready',
     dueMs: isDead ? nowMs : nowMs + delayMs,
@@ -177,12 +197,19 @@ export function isOverLimit({ failures }: DeliveryHistory, policy: RetryPolicy):
   return isLastFailure({ failures, expiries: 0 }, policy);
 }
 
+/** For a waiting message that {@link isOverLimit}. */
 export function killDelivery(past: DeliveryHistory, nowMs: number): Moved {
-  const { failures, expiries, delays, history } = past;
-  const { reason: last, error } = explanationOf(past.reason);
-  const isStated = last !== '' && last !== REASONS.rejected;
-  const reason = isStated ? past.reason : storedReason({ reason: REASONS.deliveryLimit, error });
-  return { state: 'dead', dueMs: nowMs, failures, expiries, delays, reason, history };
+  const { failures, expiries, delays, reason, history, merged } = past;
+  const dead = { state: 'dead', dueMs: nowMs, failures, expiries, delays, history } as const;
+  if (!merged || !showsPartReasons(past)) return { ...dead, reason: reasonAtLimit(reason) };
+  const parts = merged.map((part) => ({ ...part, reason: reasonAtLimit(part.reason) }));
+  return { ...dead, reason, merged: parts };
+}
+
+function reasonAtLimit(last: string): string {
+  const cause = causeOf(last);
+  if (cause !== '' && cause !== REASONS.rejected) return last;
+  return storedReason({ ...explanationOf(last), reason: REASONS.deliveryLimit });
 }
 
 function appendHistory({ history }: DeliveryHistory, latest: Failure): readonly Failure[] {
@@ -192,16 +219,17 @@ function appendHistory({ history }: DeliveryHistory, latest: Failure): readonly 
 /** Every return to a queue counts as a delivery, except a release and a delay (SPEC Q2, Q4, Q12). */
 function rejectInQueue(
   past: DeliveryHistory,
-  { kind, delayMs, reason, error, isCrash }: Rejection,
+  { kind, delayMs, reason, isLookalike, error, isCrash }: Rejection,
   context: FailureContext,
 ): Moved {
   const { policy, nowMs } = context;
   if (kind === 'released') return requeueInPlace(past, 0);
   const delays = kind === 'delayed' ? 1 : 0;
+  const stated = reason ? { reason, isLookalike } : explanationOf(past.reason);
   const requeued = {
     ...(isCrash ? requeueAfterCrash(past, reason, context) : requeueInPlace(past, delays ? 0 : 1)),
     delays: past.delays + delays,
-    reason: storedReason({ reason: reason || explanationOf(past.reason).reason, error }),
+    reason: storedReason({ ...stated, error }),
   };
   if (kind === 'terminal') return deadInQueue(requeued, REASONS.rejected, nowMs);
   if (isOverLimit(requeued, policy)) return deadInQueue(requeued, REASONS.deliveryLimit, nowMs);

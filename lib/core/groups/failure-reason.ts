@@ -15,6 +15,8 @@ export interface HandlerError {
 export interface Explanation {
   readonly reason: string;
   readonly error?: HandlerError | undefined;
+  /** A worker wrote the reason, although it reads like one of the service's own (SPEC S23). */
+  readonly isLookalike?: boolean | undefined;
 }
 
 export const ERROR_TYPE_BYTES_MAX = 100;
@@ -23,24 +25,47 @@ const REASON_BYTES_MAX = 255;
 /** A noncharacter, which Unicode reserves for internal use. */
 const SEPARATOR = '\uffff';
 
+/** The reasons that the service records itself and later acts on. */
+const SERVICE_REASON =
+  /^(?:rejected|delivery_limit|delay_limit|lease_expired|connection_reset|http_(?:429|50[234])(?: in a batch of .*)?)$/s;
+
+export function isServiceReason(reason: string): boolean {
+  return SERVICE_REASON.test(reason);
+}
+
 /** Workers pass on their error text, and rejecting it would leave the messages in flight (SPEC IN14). */
 export function truncatedReason(reason: string, bytesMax = REASON_BYTES_MAX): string {
   const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(bytesMax));
   return reason.slice(0, read).toWellFormed().replaceAll(SEPARATOR, '\ufffd');
 }
 
-/** Each text must have passed {@link truncatedReason}. */
-export function storedReason({ reason, error = {} }: Explanation): string {
-  const fields = [error.type, error.message, error.requestId, error.response];
+/**
+ * Each text must have passed {@link truncatedReason}. A lookalike is repeated as the error's message, which a worker
+ * cannot set beside a reason. Its stored text so differs from the service's, in a form that earlier releases read.
+ */
+export function storedReason({ reason, error = {}, isLookalike }: Explanation): string {
+  const fields = [
+    error.type,
+    isLookalike ? reason : error.message,
+    error.requestId,
+    error.response,
+  ];
   return fields.some(Boolean) ? [reason, ...fields].join(SEPARATOR) : reason;
 }
 
 export function explanationOf(stored: string): Explanation {
   const [reason = '', ...fields] = stored.split(SEPARATOR);
   const [type, message, requestId, response] = fields;
-  return fields.length === 4
-    ? { reason, error: { type, message, requestId, response } }
-    : { reason: stored };
+  if (fields.length !== 4) return { reason: stored };
+  return message === reason && isServiceReason(reason)
+    ? { reason, error: { type, requestId, response }, isLookalike: true }
+    : { reason, error: { type, message, requestId, response } };
+}
+
+/** The reason to compare with the service's own. Undefined for a worker's lookalike. */
+export function causeOf(stored: string): string | undefined {
+  const { reason, isLookalike } = explanationOf(stored);
+  return isLookalike ? undefined : reason;
 }
 
 export function withoutResponse<Failed extends Pick<Explanation, 'error'>>(failed: Failed): Failed {

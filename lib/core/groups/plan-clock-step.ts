@@ -71,7 +71,7 @@ export function planMovedRows(
 
 /** Ends the correction. Checks that were ahead become due, and schedule their successors by the new clock. */
 export function planStepEnd(state: GroupState, step: ClockStep): GroupChange {
-  const { epoch, version, lanes, queue } = state;
+  const { epoch, version, lanes } = state;
   const { leaseDueMs, drainUntilMs, divertedUntilMs, isolatingUntilMs } = state;
   const { nowMs } = step;
   return {
@@ -84,7 +84,6 @@ export function planStepEnd(state: GroupState, step: ClockStep): GroupChange {
       ...(drainUntilMs !== undefined && { drainUntilMs: Math.min(drainUntilMs, nowMs) }),
       ...(divertedUntilMs !== undefined && { divertedUntilMs: moved(divertedUntilMs, step) }),
       ...(isolatingUntilMs !== undefined && { isolatingUntilMs: moved(isolatingUntilMs, step) }),
-      ...(queue && { queue: { ...queue, usedMs: Math.min(queue.usedMs, nowMs) } }),
       ...(lanes && { lanes: lanes.map((lane) => ({ ...lane, reviewMs: nowMs })) }),
     },
   };

@@ -50,7 +50,7 @@ function movedRows(
   const created = rows.flatMap((row) => {
     const some = withRuns(row, common(row.runs, runs));
     return some
-      ? [{ ...becomes(row), runs: some.runs, epoch, ...(some.merged && { merged: some.merged }) }]
+      ? [{ ...(some.merged && { merged: some.merged }), ...becomes(some), runs: some.runs, epoch }]
       : [];
   });
   const fresh = without(runs, runsOfRows(rows));

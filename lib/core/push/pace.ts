@@ -35,6 +35,8 @@ export interface PushStatus {
   readonly refused?: readonly RefusedMessage[] | undefined;
   /** Stored only if calls are more than {@link UNSTORED_SPACING_MS} apart. */
   readonly lastCallMs?: number | undefined;
+  /** A request set the current pause, so it is not that of a 410 (SPEC PU1). */
+  readonly isPauseRequested?: boolean | undefined;
 }
 
 interface LastError {
@@ -358,8 +360,9 @@ export function withoutWaits({
   successMs,
   recoveredMs,
   refused,
+  isPauseRequested,
 }: PushStatus): PushStatus {
-  return { lastError, lastCallMs, refusedMs, successMs, recoveredMs, refused };
+  return { lastError, lastCallMs, refusedMs, successMs, recoveredMs, refused, isPauseRequested };
 }
 
 /** For a target whose messages are all finished. Returns the same object if nothing changes. */

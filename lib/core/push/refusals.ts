@@ -5,6 +5,7 @@
  */
 import { BAD_GATEWAY } from '../groups/crashes.ts';
 import { type DeliveryHistory, type Failure, HISTORY_MAX } from '../groups/delivery-row.ts';
+import { causeOf } from '../groups/failure-reason.ts';
 import { backOffMs } from '../groups/group.ts';
 
 export interface Refusal {
@@ -33,7 +34,7 @@ export function isRefusalCode(code: string): boolean {
 }
 
 function parse({ reason }: Failure): { readonly code: string; readonly size: number } {
-  const [code = '', size = 1] = reason.split(IN_A_BATCH);
+  const [code = '', size = 1] = causeOf(reason) === reason ? reason.split(IN_A_BATCH) : [];
   return { code, size: Number(size) };
 }
 

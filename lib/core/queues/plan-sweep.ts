@@ -1,11 +1,17 @@
 /** A sweep applies a queue's leases, limits and expiry, one bounded write at a time (SPEC Q4-Q6, PROTOCOL R23). */
 
 import { assert } from '../assert.ts';
+import { isAhead } from '../clock-skew.ts';
 import { type DeathReason, plansOf } from '../dead-letters/outbox.ts';
 import { takesTurns, withParkedCounts } from '../fairness/group-lines.ts';
 import { type DeliveryRow, runsOfRows } from '../groups/delivery-row.ts';
 import { deadInQueue, isOverLimit } from '../groups/fail-delivery.ts';
-import { type GroupChange, planWhatFits, rowChanges } from '../groups/group-change.ts';
+import {
+  type GroupChange,
+  planWhatFits,
+  rowChanges,
+  type Structure,
+} from '../groups/group-change.ts';
 import {
   allViews,
   expiredClaims,
@@ -324,23 +330,42 @@ export function planRemoval(
   });
 }
 
+/** A busy queue records its use ahead of time, so that it writes about once a second. */
+export const USE_AHEAD_MS = 1_000;
+
+/**
+ * The queue's own last use never moves back, because the clock that is behind may be the wrong one. That clock counts
+ * from the last change of the queue's group instead (SPEC CL6).
+ */
+function idleSinceMs({ state, nowMs }: Pick<GroupView, 'state' | 'nowMs'>): number {
+  const usedMs = state.queue?.usedMs ?? 0;
+  return isAhead(usedMs, nowMs) ? state.usedMs + USE_AHEAD_MS : usedMs;
+}
+
+/** Starts the change of a scheduled check, which must not restart {@link idleSinceMs}. */
+export function checkStructure(view: QueueView): Structure {
+  const { queue, state, nowMs } = view;
+  return { ...nextStructure(view), ...(isAhead(queue.usedMs, nowMs) && { usedMs: state.usedMs }) };
+}
+
 /** Whether a use at `nowMs` must be recorded (SPEC Q7). */
-export function isUseUnrecorded({ rules, queue }: QueueView, nowMs: number): boolean {
-  return rules.expiresMs !== null && queue.usedMs < nowMs;
+export function isUseUnrecorded(view: QueueView, nowMs: number): boolean {
+  return view.rules.expiresMs !== null && idleSinceMs(view) < nowMs;
 }
 
 /** Counts a settlement as use, or a job that outlasts `expires` would leave its queue abandoned. */
 export function withUse(view: QueueView, change: GroupChange): GroupChange {
   const { nowMs, rules } = view;
   return isUseUnrecorded(view, nowMs - (rules.expiresMs ?? 0) / 10)
-    ? withQueueState(view, { usedMs: nowMs }, change)
+    ? withQueueState(view, { usedMs: Math.max(nowMs, view.queue.usedMs) }, change)
     : change;
 }
 
 /** When the queue is deleted unless it is used. Open claims and unsent dead letters keep it. */
-export function abandonedAtMs({ settings, state }: Pick<GroupView, 'settings' | 'state'>): number {
+export function abandonedAtMs(view: Pick<GroupView, 'settings' | 'state' | 'nowMs'>): number {
+  const { settings, state } = view;
   const expiresMs = settings.queue?.expiresMs;
-  const usedMs = state.queue?.usedMs;
+  const usedMs = idleSinceMs(view);
   return expiresMs &&
     usedMs &&
     state.claims.size === 0 &&

@@ -16,10 +16,10 @@ import { parseSuperStreamName } from '../../core/super-streams/super-stream.ts';
 import type { Components } from '../../services/components.ts';
 import type { ExchangeReference } from '../../services/exchanges/exchanges.ts';
 import { loadExchange, superStreamNamed } from '../../services/exchanges/exchanges.ts';
-import { loadGroup } from '../../services/groups/load-group.ts';
+import { readGroup } from '../../services/groups/load-group.ts';
 import {
-  loadFirstGroup,
   partitionGroups,
+  readFirstGroup,
 } from '../../services/groups/partitioned/partition-groups.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { loadQueueStream, loadStream } from '../../services/streams/load-stream.ts';
@@ -106,9 +106,9 @@ export const PATH_PARAMETERS: {
   group: {
     ...named('group', 'workers', parseGroupName),
     async requireExists(components, group, { stream, super_stream: superStream }) {
-      if (stream) await loadGroup(components, { stream, group });
+      if (stream) await readGroup(components, { stream, group });
       if (superStream) {
-        await loadFirstGroup(components, await partitionGroups(components, { superStream, group }));
+        await readFirstGroup(components, await partitionGroups(components, { superStream, group }));
       }
     },
   },

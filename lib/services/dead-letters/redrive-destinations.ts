@@ -14,7 +14,7 @@ import { recordBytes } from '../../wire/record.ts';
 import { authorize } from '../access/authorize.ts';
 import { authorizeOwner } from '../access/exclusive-queues.ts';
 import type { Components } from '../components.ts';
-import { ignoreGone, type LoadedGroup, loadGroup } from '../groups/load-group.ts';
+import { ignoreGone, type LoadedGroup, readGroup } from '../groups/load-group.ts';
 import { capacityOf } from '../queues/queue-capacity.ts';
 import { findQueue } from '../queues/queue-catalog.ts';
 import type { StoredMessage } from '../queues/queued-messages.ts';
@@ -84,7 +84,7 @@ export class RedriveDestinations {
       permits(principal, 'configure', parent) &&
       (await this.#components.superStreams.reserving(name)) !== undefined;
     if (!isInherited) authorize(principal, 'configure', name);
-    const loaded = await loadGroup(this.#components, { stream: name, group }).catch(ignoreGone);
+    const loaded = await readGroup(this.#components, { stream: name, group }).catch(ignoreGone);
     return loaded ? { name, group, id: streamId(loaded.entry.groupId) } : 'destination_gone';
   }
 

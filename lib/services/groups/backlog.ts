@@ -2,7 +2,7 @@
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { Components } from '../components.ts';
 import { countQueue } from '../queues/manage-queue.ts';
-import { loadQueue } from '../queues/sweep-queue.ts';
+import { readQueue } from '../queues/sweep-queue.ts';
 import { describeGroup } from './describe-group.ts';
 import type { GroupReference } from './load-group.ts';
 
@@ -18,7 +18,7 @@ export async function measureBacklog(
   reference: GroupReference,
 ): Promise<Backlog> {
   if (reference.group === QUEUE_GROUP) {
-    const queue = await countQueue(components, await loadQueue(components, reference.stream));
+    const queue = await countQueue(components, await readQueue(components, reference.stream));
     return { depth: queue.depth, ageMs: queue.oldestAgeMs };
   }
   const { depth, oldestTimeMs } = await describeGroup(components, reference);

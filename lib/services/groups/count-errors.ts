@@ -1,6 +1,6 @@
 /** Counts dead messages by the type of their error (SPEC PU19). */
 import { explanationOfDeath } from '../../core/dead-letters/deaths.ts';
-import { partsOfRow, type RowPart, runsOfRows } from '../../core/groups/delivery-row.ts';
+import { partsOfRow, type RowPart, runsOfRows, withRuns } from '../../core/groups/delivery-row.ts';
 import { isOverLimit, killDelivery } from '../../core/groups/fail-delivery.ts';
 import { errorTypeOf, explanationOf, storedReason } from '../../core/groups/failure-reason.ts';
 import { allViews, idleRows, retainedRuns, unscannedRuns } from '../../core/groups/group-view.ts';
@@ -8,10 +8,10 @@ import { countOf, unionOf } from '../../core/groups/offset-runs.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { Components } from '../components.ts';
 import { lastDeathOf } from '../dead-letters/dead-letter.ts';
-import { enforceQueue } from '../queues/enforce-queue.ts';
+import { inspectQueue } from '../queues/enforce-queue.ts';
 import { readStored } from '../queues/queued-messages.ts';
 import { coldRowsFrom } from './cold-rows.ts';
-import { type GroupReference, loadView } from './load-group.ts';
+import { type GroupReference, readView } from './load-group.ts';
 import { rowPages } from './open-rows.ts';
 
 /** Some messages with one stored reason. */
@@ -37,14 +37,16 @@ export async function countErrors(
 ): Promise<ErrorCounts> {
   const failed: Failed[] = [];
   for (const reference of groups) {
-    const { loaded, view } = await loadView(components, reference);
+    const { loaded, view } = await readView(components, reference);
     const counted = ({ reason, runs }: RowPart) => ({
       reason,
       count: countOf(retainedRuns(view, runs)),
     });
     // A lowered limit applies immediately, before the rows are rewritten.
     const ended = idleRows(view).filter(({ row }) => isOverLimit(row, view.settings));
-    const dead = ended.map(({ row, runs }) => ({ ...row, ...killDelivery(row, view.nowMs), runs }));
+    const dead = ended.flatMap(
+      ({ row, runs }) => withRuns({ ...row, ...killDelivery(row, view.nowMs) }, runs) ?? [],
+    );
     failed.push(...dead.flatMap(partsOfRow).map(counted));
     for await (const page of rowPages(components.groups, loaded.entry, {
       kind: 'dead',
@@ -65,7 +67,7 @@ export async function countDeadLetters(
   components: Components,
   name: StreamName,
 ): Promise<ErrorCounts> {
-  const { loaded, view } = await enforceQueue(components, name, 'all');
+  const { loaded, view } = await inspectQueue(components, name, 'all');
   const endMs = components.clock.elapsedMs() + READ_MS_MAX;
   const parked = await coldRowsFrom(components, loaded, { kind: 'parked', from: 0, limit: 1_000 });
   const runs = unionOf(

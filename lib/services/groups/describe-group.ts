@@ -21,8 +21,8 @@ import { countColdRows } from './cold-rows.ts';
 import {
   type GroupReference,
   type LoadedGroup,
-  loadGroup,
-  loadView,
+  readGroup,
+  readView,
   viewOfLanes,
   withLanes,
 } from './load-group.ts';
@@ -55,7 +55,7 @@ export async function describeGroup(
   components: Components,
   reference: GroupReference,
 ): Promise<GroupDescription> {
-  const snapshot = await loadView(components, reference);
+  const snapshot = await readView(components, reference);
   const { loaded } = snapshot;
   const view = await withLanes(components, snapshot);
   const counts = countGroup(view, await countColdRows(components, { loaded, view }));
@@ -82,7 +82,7 @@ export async function listMembers(
   components: Components,
   reference: GroupReference,
 ): Promise<readonly GroupMember[]> {
-  const loaded = await loadGroup(components, reference);
+  const loaded = await readGroup(components, reference);
   return await membersOf(components, loaded, await viewOfLanes(components, loaded));
 }
 

@@ -9,7 +9,7 @@ import type { Components } from '../components.ts';
 import { locateStart, type StartRequest } from '../read/locate-start.ts';
 import { LogError } from '../shared/log-error.ts';
 import { describeGroup } from './describe-group.ts';
-import { loadGroup } from './load-group.ts';
+import { readGroup } from './load-group.ts';
 import { allRows } from './open-rows.ts';
 import { retryGroupUpdate } from './save-change.ts';
 
@@ -49,7 +49,7 @@ export async function resolveStart(
       );
     const { oldest, committed, dead, entry } = await describeGroup(components, reference);
     // A retry that moved between the reads would be missed.
-    const { state } = await loadGroup(components, reference);
+    const { state } = await readGroup(components, reference);
     if (state.rowsVersion !== before.state.rowsVersion || state.epoch !== before.state.epoch)
       return undefined;
     if (oldest === undefined || dead === 0)

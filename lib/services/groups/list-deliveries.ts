@@ -26,7 +26,7 @@ import {
 import type { Offset } from '../../core/log/ids.ts';
 import type { Components } from '../components.ts';
 import { coldRowsFrom } from './cold-rows.ts';
-import { type GroupReference, loadView, withLanes } from './load-group.ts';
+import { type GroupReference, readView, withLanes } from './load-group.ts';
 
 export const DELIVERY_STATUSES = ['ready', 'inflight', 'deferred', 'dead'] as const;
 export type DeliveryStatus = (typeof DELIVERY_STATUSES)[number];
@@ -60,7 +60,7 @@ export async function listDeliveries(
   reference: GroupReference,
   { status, from, limit }: DeliveryQuery,
 ): Promise<{ readonly items: readonly Delivery[]; readonly hasMore: boolean }> {
-  const { loaded, view } = await loadView(components, reference);
+  const { loaded, view } = await readView(components, reference);
   const isWanted = (one: DeliveryStatus) => status === undefined || status === one;
   const page = { from, limit: limit + 1 };
   const hasClaims = isWanted('inflight') || isWanted('ready');
@@ -100,12 +100,15 @@ function partsOf(
   return [
     ...claiming.flatMap((one) => claimedParts({ ...one, rows: unmerged(one.rows) })),
     ...waitingParts({ ...view, rows: unmerged([...view.rows, ...ready]) }),
-    ...unmerged(dead).map((row) => deadPart(row, row.runs, view.nowMs)),
+    ...unmerged(dead).map((row) => deadPart(row, row.runs)),
   ];
 }
 
 function unmerged(rows: readonly DeliveryRow[]): readonly DeliveryRow[] {
-  return rows.flatMap((row) => partsOfRow(row).map((part) => ({ ...row, ...part })));
+  return rows.flatMap((row) => {
+    const { merged: _, ...shared } = row;
+    return partsOfRow(row).map((part) => ({ ...shared, ...part }));
+  });
 }
 
 function claimedParts({ state, rows, nowMs }: GroupView): readonly Part[] {
@@ -140,7 +143,8 @@ function waitingParts(view: GroupView): readonly Part[] {
   const out = inFlightRuns(view);
   return view.rows.map((row) => {
     // A lowered limit applies immediately, before the row is rewritten.
-    if (isOverLimit(row, view.settings)) return deadPart(row, without(row.runs, out), view.nowMs);
+    if (isOverLimit(row, view.settings))
+      return deadPart(killDelivery(row, view.nowMs), without(row.runs, out));
     const { delays, reason, history, dueMs, state } = row;
     const delivery = {
       status: state,
@@ -154,8 +158,8 @@ function waitingParts(view: GroupView): readonly Part[] {
   });
 }
 
-function deadPart(row: DeliveryRow, runs: OffsetRuns, nowMs: number): Part {
-  const { delays, reason, history } = killDelivery(row, nowMs);
+function deadPart(row: DeliveryHistory, runs: OffsetRuns): Part {
+  const { delays, reason, history } = row;
   const attempt = Math.max(attemptOf(row, 0) - 1, 1);
   return { runs, delivery: { status: 'dead', attempt, delays, reason, history } };
 }

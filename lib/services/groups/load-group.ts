@@ -35,23 +35,31 @@ export interface LoadDependencies extends Pick<StorePorts, 'log' | 'groups' | 'l
   readonly clock: Clock;
 }
 
-/** After a step back of the clock, first corrects the group's deadlines. */
+/** For a caller that writes. After a step back of the clock, first corrects the group's deadlines (SPEC CL4). */
 export async function loadGroup(
   dependencies: Omit<LoadDependencies, 'openRows'>,
   reference: GroupReference,
 ): Promise<LoadedGroup> {
-  const loaded = await loadStoredGroup(dependencies, reference);
+  return await withCorrectedTimes(dependencies, await readGroup(dependencies, reference));
+}
+
+export async function withCorrectedTimes(
+  dependencies: Omit<LoadDependencies, 'openRows'>,
+  loaded: LoadedGroup,
+): Promise<LoadedGroup> {
   const nowMs = dependencies.clock.nowMs();
   if (!isAhead(loaded.state.usedMs, nowMs)) return loaded;
   await correctTimes(dependencies.groups, loaded, nowMs);
-  return await loadStoredGroup(dependencies, reference);
+  return await readGroup(dependencies, loaded.reference);
 }
 
 /**
+ * For a caller that only reports. Its own clock may be the wrong one, so it corrects nothing (SPEC CL5).
+ *
  * Reloads the stream if the cursor is past its end. A concurrent publish and claim would otherwise make the cursor
  * look invalid and get it clamped (SPEC S15).
  */
-async function loadStoredGroup(
+export async function readGroup(
   { log, groups, layout }: Pick<StorePorts, 'log' | 'groups' | 'layout'>,
   reference: GroupReference,
 ): Promise<LoadedGroup> {
@@ -109,6 +117,15 @@ export async function loadView(
   reference: GroupReference,
 ): Promise<{ readonly loaded: LoadedGroup; readonly view: GroupView }> {
   const loaded = await loadGroup(components, reference);
+  return { loaded, view: await viewOf(components, loaded) };
+}
+
+/** {@link loadView} for a caller that only reports. */
+export async function readView(
+  components: LoadDependencies,
+  reference: GroupReference,
+): ReturnType<typeof loadView> {
+  const loaded = await readGroup(components, reference);
   return { loaded, view: await viewOf(components, loaded) };
 }
 

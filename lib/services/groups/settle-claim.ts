@@ -1,5 +1,6 @@
 /** Settles messages of a claim, and extends it (SPEC S3). */
 
+import { type Rejection, withLookalikeMark } from '../../core/groups/fail-delivery.ts';
 import { CLAIM_CHANGES_MAX } from '../../core/groups/group-change.ts';
 import { committedOf, laneOfClaim } from '../../core/groups/group-state.ts';
 import type { GroupView } from '../../core/groups/group-view.ts';
@@ -39,10 +40,9 @@ export async function settleClaim(
   given: SettlementRequest,
 ): Promise<Settled> {
   const { rejection } = given;
-  const request =
-    rejection?.error && !(await components.layout.writable(LAYOUT_OF.failureErrors))
-      ? { ...given, rejection: { ...rejection, error: undefined } }
-      : given;
+  const request = rejection
+    ? { ...given, rejection: await storable(components, rejection) }
+    : given;
   const cached = await settleCached(components, reference, request);
   if (cached !== undefined) return cached;
   let hasPriorities = false;
@@ -166,4 +166,13 @@ export async function extendClaims(
     }
   }
   return lost;
+}
+
+/** An earlier table layout stores only the bare reason. */
+async function storable({ layout }: Components, rejection: Rejection): Promise<Rejection> {
+  const marked = withLookalikeMark(rejection);
+  if (!marked.error && !marked.isLookalike) return rejection;
+  return (await layout.writable(LAYOUT_OF.failureErrors))
+    ? marked
+    : { ...rejection, error: undefined };
 }

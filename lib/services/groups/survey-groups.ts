@@ -4,7 +4,7 @@ import { isQueueId } from '../../core/queues/queue.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
 import { countQueue, type QueueCounts } from '../queues/manage-queue.ts';
-import { loadQueue } from '../queues/sweep-queue.ts';
+import { readQueue } from '../queues/sweep-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { ageOf } from './backlog.ts';
 import { describeGroup, type GroupDescription } from './describe-group.ts';
@@ -90,7 +90,7 @@ async function surveyQueues(
   const capacity = GROUPS_MAX - queues.length;
   await inWaves(entries.slice(0, capacity), async ({ name }) => {
     await takeTurn();
-    const snapshot = await loadQueue(components, name).catch(ignoreGone);
+    const snapshot = await readQueue(components, name).catch(ignoreGone);
     if (snapshot === undefined) return;
     queues.push({ ...(await countQueue(components, snapshot)), name });
   });

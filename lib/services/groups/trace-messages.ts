@@ -27,7 +27,7 @@ import {
   type GroupReference,
   ignoreGone,
   type LoadedGroup,
-  loadView,
+  readView,
   withLanes,
 } from './load-group.ts';
 import { groupScan } from './receive/collect-messages.ts';
@@ -127,7 +127,7 @@ async function confirmedStates(
 }
 
 async function statesIn(components: Components, reference: GroupReference, selected: OffsetRuns) {
-  const { loaded, view: root } = await loadView(components, reference);
+  const { loaded, view: root } = await readView(components, reference);
   const view = await withLanes(components, { loaded, view: root });
   const runs = retainedRuns(view, selected);
   const cold = await coldRowsOf(components, loaded, runs);

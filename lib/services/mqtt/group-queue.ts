@@ -31,7 +31,7 @@ import {
   type QueueEntry,
   saveDefinition,
 } from '../queues/queue-catalog.ts';
-import { loadQueue } from '../queues/sweep-queue.ts';
+import { readQueue } from '../queues/sweep-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { ignoreMissing } from '../shared/log-error.ts';
 
@@ -154,7 +154,7 @@ export async function releaseGroupQueue(components: Components, hold: Hold): Pro
       const definition = withShare(queue.definition, { ...share, holders });
       return (await saveDefinition(components, queue, definition)) || undefined;
     }
-    const snapshot = await loadQueue(components, name).catch(ignoreMissing);
+    const snapshot = await readQueue(components, name).catch(ignoreMissing);
     if (!snapshot || !(await deleteQueue(components, name, queue))) return undefined;
     const count = depthOf(snapshot.view) + snapshot.view.state.totals.dead;
     components.metrics.reportDrop({ reason: 'queue_expired', count, queue: name });

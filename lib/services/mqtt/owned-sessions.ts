@@ -38,6 +38,8 @@ export interface Session {
   /** The QoS 2 publishes that await their PUBREL, by packet id. Each resolves once it is stored, or with its refusal. */
   readonly received: Map<number, Promise<unknown>>;
   record: ClientRecord;
+  /** The record's `offline_ms`, and when this run first saw it, on the elapsed clock. */
+  offline?: { readonly atMs: number; readonly seenMs: number };
   /** The version tag of the stored record. */
   tag: string | undefined;
   /** The connection that the record describes, until its end is handled. */

@@ -25,7 +25,7 @@ import {
 } from '../queues/consume-queue.ts';
 import { appendPublished } from '../queues/publish-to-queue.ts';
 import { deleteQueue, findQueue } from '../queues/queue-catalog.ts';
-import { loadQueue } from '../queues/sweep-queue.ts';
+import { readQueue } from '../queues/sweep-queue.ts';
 import { ignoreMissing, LogError, queueNotFound } from '../shared/log-error.ts';
 import { encodeBatch } from '../shared/record-headers.ts';
 import { recordsOf } from '../subscriptions/consumer.ts';
@@ -90,7 +90,7 @@ export class SessionQueue {
 
   /** Undefined if the queue is gone. */
   async inspect(): Promise<{ depth: number; next: number; claims: string[] } | undefined> {
-    const snapshot = await loadQueue(this.#components, this.name).catch(ignoreMissing);
+    const snapshot = await readQueue(this.#components, this.name).catch(ignoreMissing);
     if (snapshot?.loaded.stream.streamId !== this.streamId) return undefined;
     const { loaded, view } = snapshot;
     const { groupId } = loaded.entry;

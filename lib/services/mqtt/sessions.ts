@@ -1,7 +1,6 @@
 /** The life of a session: connections, subscriptions, wills and expiry (SPEC MT6, MT9 to MT13, MT24). */
 
 import { hasScopeOn } from '../../core/access/permission.ts';
-import { isAhead } from '../../core/clock-skew.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import {
   addSubscriptions,
@@ -186,15 +185,16 @@ export class Sessions {
     await Promise.all(due.map((session) => this.#tendSoon(session)));
   }
 
-  #isDue({ link, outbox: { oldestUnsafe, fullness }, record }: Session): boolean {
+  #isDue(session: Session): boolean {
+    const { link, record } = session;
+    const { oldestUnsafe, fullness } = session.outbox;
     if (record.is_held) return true;
     if (!link)
       return (
         fullness > 0 ||
         record.offline_ms === undefined ||
-        isAhead(record.offline_ms, this.#components.clock.nowMs()) ||
-        this.#isExpired(record) ||
-        this.#isWillDue(record)
+        this.#isExpired(record, session) ||
+        this.#isWillDue(record, session)
       );
     const lateMs = this.#components.clock.elapsedMs() - PROMPT_MS;
     return fullness === 1 || (oldestUnsafe !== undefined && oldestUnsafe.arrivedMs <= lateMs);
@@ -222,14 +222,23 @@ export class Sessions {
     return promise;
   }
 
-  #isExpired(record: ClientRecord): boolean {
-    return isExpired(record, this.#components.clock.nowMs(), this.#dependencies.expiryMs);
+  /** An offline session ages even if the clock is behind. Its record keeps its date, which may be right (SPEC CL6). */
+  #nowMsFor(session: Session | undefined): number {
+    const { clock } = this.#components;
+    const atMs = session?.record.offline_ms;
+    if (session === undefined || atMs === undefined) return clock.nowMs();
+    if (session.offline?.atMs !== atMs) session.offline = { atMs, seenMs: clock.elapsedMs() };
+    return Math.max(clock.nowMs(), atMs + clock.elapsedMs() - session.offline.seenMs);
   }
 
-  #isWillDue(record: ClientRecord): boolean {
+  #isExpired(record: ClientRecord, session: Session | undefined): boolean {
+    return isExpired(record, this.#nowMsFor(session), this.#dependencies.expiryMs);
+  }
+
+  #isWillDue(record: ClientRecord, session: Session | undefined): boolean {
     return (
-      isWillDue(record, this.#components.clock.nowMs()) ||
-      (!!record.will && this.#isExpired(record))
+      isWillDue(record, this.#nowMsFor(session)) ||
+      (!!record.will && this.#isExpired(record, session))
     );
   }
 
@@ -294,7 +303,7 @@ export class Sessions {
     if (local) this.owned.unlink(local, TAKEN_OVER);
     const record = { ...stored, expiry_ms: local?.expiryMs ?? stored.expiry_ms };
     const earlier = local ?? { record, isWillDone: false };
-    if (this.#isWillDue(record)) await this.#publishWill(earlier);
+    if (this.#isWillDue(record, local)) await this.#publishWill(earlier);
     const backlog = await this.#keepOrEnd(id, record, isClean);
     if (backlog) return backlog;
     await this.#publishWill(earlier);
@@ -338,7 +347,7 @@ export class Sessions {
   async #tend(session: Session): Promise<void> {
     const { id, outbox } = session;
     const isOffline = !session.link;
-    const owesWill = isOffline && !session.isWillDone && this.#isWillDue(session.record);
+    const owesWill = isOffline && !session.isWillDone && this.#isWillDue(session.record, session);
     // The announcement of a takeover may have been lost.
     if (outbox.neededFrom !== undefined || owesWill) await this.owned.load(id);
     if (this.owned.byId.get(id) !== session) return;
@@ -361,16 +370,14 @@ export class Sessions {
     let next: ClientRecord = { ...record, is_held: isHeld || undefined };
     if (isOffline) {
       if (!record.is_persistent) return void (await this.owned.save(session));
-      const nowMs = this.#components.clock.nowMs();
-      const offline_ms = Math.min(record.offline_ms ?? nowMs, nowMs);
       next = {
         ...next,
-        offline_ms,
+        offline_ms: record.offline_ms ?? this.#components.clock.nowMs(),
         expiry_ms: session.expiryMs,
         will: session.isWillDone ? undefined : record.will,
       };
     }
-    if (isOffline && this.#isExpired(next)) return await this.#expire(session, next);
+    if (isOffline && this.#isExpired(next, session)) return await this.#expire(session, next);
     if ((['is_held', 'offline_ms', 'will'] as const).some((field) => next[field] !== record[field]))
       await this.owned.save(session, next);
   }

@@ -13,7 +13,7 @@ import {
   MISSING,
   type TargetDefinition,
 } from '../../core/policies/target-definition.ts';
-import { fieldsWithSecrets, targetFields } from '../../core/push/parse-target.ts';
+import { fieldsWithSecrets, keepsPause, targetFields } from '../../core/push/parse-target.ts';
 import type { PushTarget } from '../../core/push/target.ts';
 import type { Components } from '../components.ts';
 import { queueReference } from '../groups/load-group.ts';
@@ -22,6 +22,7 @@ import {
   countBacklog,
   requireTargetLayout,
   setTarget,
+  staysPaused,
   type TargetOwner,
 } from '../push/manage-target.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -76,6 +77,8 @@ export function targetStep(
           : ((await countBacklog(components, { stream, group: definition.name })) ?? 0),
       );
       reported.backlog = depths.reduce((sum, depth) => sum + depth, 0);
+      if (common?.paused && keepsPause(fields))
+        after['paused'] = await staysPaused(components, ownerOf(definition), target);
     },
     async check() {
       await requireTargetLayout(components, target);

@@ -13,6 +13,7 @@ import {
   patchTarget,
   TARGETS_PER_STREAM_MAX,
 } from '../../core/push/parse-target.ts';
+import { isPausedByReceiver } from '../../core/push/plan-push.ts';
 import type { PushTarget } from '../../core/push/target.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import { quote } from '../../core/quote.ts';
@@ -20,7 +21,12 @@ import { isCorrupt } from '../../ports/store-error.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { measureBacklog } from '../groups/backlog.ts';
-import { type GroupReference, type LoadedGroup, loadGroup } from '../groups/load-group.ts';
+import {
+  type GroupReference,
+  type LoadedGroup,
+  loadGroup,
+  readGroup,
+} from '../groups/load-group.ts';
 import {
   requireWholeGroup,
   type SuperGroupReference,
@@ -157,9 +163,9 @@ export async function deleteTarget(
 ): Promise<boolean> {
   authorizeTarget(principal, owner);
   const groups = (await loadOwner(components, owner)).filter(({ entry }) => entry.push);
-  await inWaves(groups, (group) => saveInGroup(components, group, () => undefined)).catch(
-    afterWrite,
-  );
+  await inWaves(groups, (group) =>
+    saveInGroup(components, group, { change: async () => undefined, isPauseKept: false }),
+  ).catch(afterWrite);
   return groups.length > 0;
 }
 
@@ -169,7 +175,7 @@ export async function describeTarget(
   owner: TargetOwner,
   principal: Principal,
 ): Promise<TargetDescription> {
-  const groups = await loadOwner(components, owner);
+  const groups = await loadOwner(components, owner, readGroup);
   const target = targetOf(groups);
   const status = await pushStateOf(components, groups);
   if (target === undefined || status === undefined) throw targetNotFound(owner);
@@ -190,10 +196,11 @@ export async function describeTarget(
 async function loadOwner(
   components: Components,
   owner: TargetOwner,
+  load: typeof loadGroup = loadGroup,
 ): Promise<readonly LoadedGroup[]> {
-  if (!('superStream' in owner)) return [await loadGroup(components, owner)];
+  if (!('superStream' in owner)) return [await load(components, owner)];
   const { all } = await requireWholeGroup(components, owner);
-  return await inWaves(all, ({ reference }) => loadGroup(components, reference));
+  return await inWaves(all, ({ reference }) => load(components, reference));
 }
 
 /** A 410 pauses the target of one partition, and shows as a pause of the whole. */
@@ -238,17 +245,24 @@ async function save(
   const [first, ...others] = groups;
   assert(first !== undefined, 'a target needs a group');
   // Each write takes the pause from the entry that it replaces, so it cannot undo a concurrent pause or resume.
-  const withPause = (target: PushTarget, { push }: LoadedGroup['entry']): PushTarget =>
-    isPauseKept ? { ...target, paused: (push ?? targetOf(groups) ?? target).paused } : target;
+  const withPause = async (target: PushTarget, group: LoadedGroup): Promise<PushTarget> => {
+    if (!isPauseKept) return target;
+    const replaced = group.entry.push ? [group] : groups;
+    return { ...target, paused: await hasLastingPause(components, replaced, target) };
+  };
   let hasNewSecret = false;
-  const target = await saveInGroup(components, first, ({ entry }) => {
-    const changed = withPause(change(targetOf([{ entry }, ...others])), entry);
+  const changeFirst = async (group: LoadedGroup): Promise<PushTarget> => {
+    const changed = await withPause(change(targetOf([group, ...others])), group);
     hasNewSecret = changed.destination.kind === 'url' && changed.secrets.length === 0;
     return hasNewSecret ? { ...changed, secrets: [newSecret(components)] } : changed;
-  });
+  };
+  const target = await saveInGroup(components, first, { change: changeFirst, isPauseKept });
   try {
     const rest = await inWaves(others, (group) =>
-      saveInGroup(components, group, ({ entry }) => withPause(target, entry)),
+      saveInGroup(components, group, {
+        change: (current) => withPause(target, current),
+        isPauseKept,
+      }),
     );
     const saved = groups.map((group, at) => ({
       ...group,
@@ -261,6 +275,28 @@ async function save(
   }
 }
 
+/** Whether the owner would be paused after a declaration of this target that does not set `paused`. */
+export async function staysPaused(
+  components: Components,
+  owner: TargetOwner,
+  target: PushTarget,
+): Promise<boolean> {
+  return await hasLastingPause(components, await loadOwner(components, owner, readGroup), target);
+}
+
+async function hasLastingPause(
+  { push }: Components,
+  groups: readonly LoadedGroup[],
+  next: PushTarget,
+): Promise<boolean> {
+  for (const { entry } of groups) {
+    if (!entry.push?.paused) continue;
+    if (hasSameDestination(entry.push, next) || !isPausedByReceiver(await push.status(entry)))
+      return true;
+  }
+  return false;
+}
+
 function newSecret({ random }: Components): string {
   return `whsec_${Buffer.from(random.hex128() + random.hex128(), 'hex').toString('base64')}`;
 }
@@ -269,7 +305,10 @@ function newSecret({ random }: Components): string {
 async function saveInGroup<Target extends PushTarget | undefined>(
   components: Components,
   read: LoadedGroup,
-  change: (group: LoadedGroup) => Target,
+  {
+    change,
+    isPauseKept,
+  }: { change(group: LoadedGroup): Promise<Target>; readonly isPauseKept: boolean },
 ): Promise<Target> {
   const { push } = components;
   const { reference } = read;
@@ -278,10 +317,11 @@ async function saveInGroup<Target extends PushTarget | undefined>(
     const group = cached ?? (await loadGroup(components, reference));
     cached = undefined;
     const { entry } = group;
-    const target = change(group);
+    const target = await change(group);
     if (target?.headers && !entry.push?.headers) await requireTargetLayout(components, target);
     const isSame = hasSameDestination(entry.push, target);
-    const status = isSame ? withoutWaits(await push.status(entry)) : {};
+    const kept = isSame ? withoutWaits(await push.status(entry)) : {};
+    const status = isPauseKept ? kept : { ...kept, isPauseRequested: target?.paused || undefined };
     const isSaved = await push.saveTarget(entry, { target, status, expected: entry.revision });
     return isSaved ? { target } : undefined;
   });

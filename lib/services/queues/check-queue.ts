@@ -5,9 +5,13 @@ import { rowOffset } from '../../core/groups/delivery-row.ts';
 import { type GroupState, retentionFloorOf } from '../../core/groups/group-state.ts';
 import { allViews } from '../../core/groups/group-view.ts';
 import { FOLLOW_UP_MS, scheduleTime } from '../../core/groups/next-check.ts';
-import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { type Offset, offset, type StreamName } from '../../core/log/ids.ts';
-import { type QueueView, queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
+import {
+  checkStructure,
+  type QueueView,
+  queueView,
+  withQueueState,
+} from '../../core/queues/plan-sweep.ts';
 import { isExpiring, isRegulated } from '../../core/queues/queue-state.ts';
 import type { Components } from '../components.ts';
 import { hasDeadLetters } from '../dead-letters/forward-dead.ts';
@@ -49,7 +53,7 @@ export async function checkQueue(components: Components, name: StreamName): Prom
     );
     components.leaseAlarm.notice(dueMs);
     const change = {
-      structure: { ...nextStructure(view), leaseDueMs: scheduleTime(dueMs, nowMs) },
+      structure: { ...checkStructure(view), leaseDueMs: scheduleTime(dueMs, nowMs) },
     };
     const saved = await saveChange(
       components,

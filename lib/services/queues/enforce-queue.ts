@@ -1,5 +1,6 @@
 /** Applies a queue's limits and follows the resulting dead letters from queue to queue. */
 
+import { isAhead } from '../../core/clock-skew.ts';
 import { FOLLOW_UP_MS } from '../../core/groups/next-check.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import type { StreamName } from '../../core/log/ids.ts';
@@ -12,7 +13,15 @@ import { type GroupReference, loadGroup, viewWithoutRows } from '../groups/load-
 import { retryGroupUpdate, saveChange } from '../groups/save-change.ts';
 import { LogError, queueNotFound } from '../shared/log-error.ts';
 import { deleteQueue } from './queue-catalog.ts';
-import { type SweepLimit, type SweptQueue, sweepLimit, sweepQueue } from './sweep-queue.ts';
+import type { QueueSnapshot } from './queued-messages.ts';
+import {
+  needsSweep,
+  readQueue,
+  type SweepLimit,
+  type SweptQueue,
+  sweepLimit,
+  sweepQueue,
+} from './sweep-queue.ts';
 
 /**
  * Sweeps the queue and forwards its dead letters. Deletes it and throws `queue_not_found` if it has expired. Leaves a
@@ -32,6 +41,22 @@ export async function enforceQueue(
   }
   if (swept.isCut) await checkNow(components, reference).catch(leaveToSchedule);
   return swept;
+}
+
+/** {@link enforceQueue} for a description, which writes nothing while its clock is behind the queue's (SPEC CL5). */
+export async function inspectQueue(
+  components: Components,
+  name: StreamName,
+  enough: number | 'all' = 0,
+): Promise<QueueSnapshot> {
+  const snapshot = await readQueue(components, name);
+  const { loaded, view } = snapshot;
+  if (isAhead(view.state.usedMs, view.nowMs)) return snapshot;
+  const hasWork =
+    hasDeadLetters(loaded) ||
+    abandonedAtMs(view) <= view.nowMs ||
+    (await needsSweep(components, snapshot));
+  return hasWork ? await enforceQueue(components, name, enough) : snapshot;
 }
 
 export async function sweepUnlessAbandoned(

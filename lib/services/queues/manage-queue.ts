@@ -51,10 +51,17 @@ import { requireSettingsLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rejectReserved, scalarOf } from '../streams/declare-stream.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
-import { enforceQueue } from './enforce-queue.ts';
+import { enforceQueue, inspectQueue } from './enforce-queue.ts';
 import { findQueue, type QueueEntry, updateDefinition } from './queue-catalog.ts';
 import type { QueueSnapshot } from './queued-messages.ts';
-import { loadQueue, removalOf, saveQueueChange, touchQueue, watchQueue } from './sweep-queue.ts';
+import {
+  loadQueue,
+  readQueue,
+  removalOf,
+  saveQueueChange,
+  touchQueue,
+  watchQueue,
+} from './sweep-queue.ts';
 
 export interface QueueDescription extends QueueEntry, QueueCounts {
   /** Set if damaged data kept the queue from applying its limits or forwarding its dead letters. */
@@ -266,10 +273,10 @@ export async function describeQueue(
   name: StreamName,
 ): Promise<QueueDescription> {
   let damage: string | undefined;
-  const snapshot = await enforceQueue(components, name).catch((error: unknown) => {
+  const snapshot = await inspectQueue(components, name).catch((error: unknown) => {
     if (!isCorrupt(error)) throw error;
     damage = error.message;
-    return loadQueue(components, name);
+    return readQueue(components, name);
   });
   const entry = await findQueue(components, name);
   if (entry === undefined) throw queueNotFound(name);

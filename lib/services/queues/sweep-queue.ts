@@ -26,6 +26,7 @@ import {
   type Removal,
   reliesOnCredit,
   type SweepTask,
+  USE_AHEAD_MS,
   withQueueState,
 } from '../../core/queues/plan-sweep.ts';
 import { leadingRuns, rankOfRow } from '../../core/queues/queue-order.ts';
@@ -36,6 +37,7 @@ import {
   loadGroup,
   loadView,
   queueReference,
+  readView,
   viewWithoutRows,
   withLanes,
 } from '../groups/load-group.ts';
@@ -60,6 +62,20 @@ export async function loadQueue(
     loaded: snapshot.loaded,
     view: queueView(await withLanes(components, snapshot), horizon),
   };
+}
+
+/** {@link loadQueue} for a caller that only reports. */
+export async function readQueue(components: Components, name: StreamName): Promise<QueueSnapshot> {
+  const snapshot = await readView(components, queueReference(name));
+  return { loaded: snapshot.loaded, view: queueView(await withLanes(components, snapshot)) };
+}
+
+export async function needsSweep(
+  components: Components,
+  snapshot: QueueSnapshot,
+): Promise<boolean> {
+  const { view } = snapshot;
+  return ((await planBookkeeping(components, snapshot)) ?? nextSweepTask(view, view)) !== undefined;
 }
 
 export interface SweptQueue extends QueueSnapshot {
@@ -254,16 +270,14 @@ export function updateQueueState(
   });
 }
 
-/** A busy queue records its use ahead of time, so that it writes about once a second. */
-const USE_AHEAD_MS = 1_000;
-
 /** Restarts the idle time of a queue with `expires` (SPEC Q7). */
 export async function touchQueue(components: Components, name: StreamName): Promise<void> {
   const nowMs = components.clock.nowMs();
   await updateQueueState(components, name, (view) => {
     if (!isUseUnrecorded(view, nowMs)) return undefined;
     const aheadMs = Math.min(USE_AHEAD_MS, Math.floor((view.rules.expiresMs ?? 0) / 10));
-    return { usedMs: view.nowMs + (nowMs - view.queue.usedMs < aheadMs ? aheadMs : 0) };
+    const usedMs = view.nowMs + (nowMs - view.queue.usedMs < aheadMs ? aheadMs : 0);
+    return { usedMs: Math.max(usedMs, view.queue.usedMs) };
   });
 }
 

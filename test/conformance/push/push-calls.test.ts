@@ -171,6 +171,36 @@ describe.each(STORES)('%s', (store) => {
       expect(push.calls.map(({ attempts }) => attempts)).toEqual([[1], [1]]);
     });
 
+    test.for([
+      ['ends with a new URL', [], 'https://shop.example/new', false],
+      [
+        'ends with a new URL after a change',
+        [{ concurrency: 2 }],
+        'https://shop.example/new',
+        false,
+      ],
+      ['stays with the same URL', [], HOOK.url, true],
+      ['stays if an operator paused too', [{ paused: true }, {}], 'https://shop.example/new', true],
+    ])('PU1: the pause of a 410 %s', async ([, changes, url, paused]) => {
+      const push = await target(path);
+      push.handler = () => ({ kind: 'gone' });
+      await push.publish(path, 'a');
+      await push.pass(1_000);
+      push.handler = () => DONE;
+      for (const change of changes) await push.request(`PATCH ${path}/push`, change);
+      const entry = { push: { ...HOOK, url, concurrency: 3 } };
+      const definitions =
+        path === QUEUE
+          ? { queues: [{ name: 'q', ...entry }] }
+          : { groups: [{ stream: 's', name: 'g', ...entry }] };
+
+      const preview = await push.request('POST /v1/definitions?dry_run=true', definitions);
+      expect(preview.changes.at(-1).after.paused).toBe(paused);
+      expect((await push.request(`PUT ${path}/push`, entry.push)).paused).toBe(paused);
+      await push.pass(1_000);
+      expect(push.calls).toHaveLength(paused ? 1 : 2);
+    });
+
     test('PU7: a batch waits for its window, unless it fills', async () => {
       const push = await target(path, { batch_size: 3, batch_window: '5s' });
 
@@ -239,6 +269,21 @@ describe.each(STORES)('%s', (store) => {
     expect(push.texts()).toEqual(['a1 a2 b1 a3 a4', 'a2', 'a3 a4']);
     expect(push.calls.slice(1).map(({ attempts }) => attempts)).toEqual([[2], [1, 1]]);
   });
+
+  test.for(['connection_reset', 'http_502', 'http_503 in a batch of 2'])(
+    "S23: a handler's reason %s leads to the same calls as any other",
+    async (lookalike) => {
+      const callsAfter = async (reason) => {
+        const settings = { max_attempts: 5, backoff: { base: '1s', factor: 1, jitter: 0 } };
+        const push = await target(GROUP, { batch_size: 4 }, settings);
+        push.handler = (call) => push.after(500, failing(call, call.texts, { reason }));
+        await push.publish(GROUP, ...numbers(4));
+        await push.pass(20_000, 500);
+        return push.calls.map(({ atMs, texts }) => `${atMs}: ${texts}`).sort();
+      };
+      expect(await callsAfter(lookalike)).toEqual(await callsAfter('no stock'));
+    },
+  );
 
   test('PU8: a failure can be terminal or name a delay', async () => {
     const push = await target(GROUP);

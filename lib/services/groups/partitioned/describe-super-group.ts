@@ -11,8 +11,8 @@ import { loadSuperStream } from '../../super-streams/super-streams.ts';
 import { describeGroup, type GroupDescription, listGroups } from '../describe-group.ts';
 import { type Delivery, type DeliveryQuery, listDeliveries } from '../list-deliveries.ts';
 import {
-  loadFirstGroup,
   type PartitionGroup,
+  readFirstGroup,
   requireWholeGroup,
   type SuperGroupReference,
 } from './partition-groups.ts';
@@ -37,7 +37,7 @@ export async function describeSuperGroup(
   reference: SuperGroupReference,
 ): Promise<SuperGroupDescription> {
   const whole = await requireWholeGroup(components, reference);
-  const { entry } = await loadFirstGroup(components, whole);
+  const { entry } = await readFirstGroup(components, whole);
   const partitions = await inWaves(whole.all, async (partition) => {
     return { partition, description: await describeGroup(components, partition.reference) };
   });

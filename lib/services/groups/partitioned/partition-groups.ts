@@ -20,7 +20,7 @@ import type { DeclareRequest, GroupChange } from '../declare-group.ts';
 import { changeGroup, type DeclaredGroup, declareGroup, deleteGroup } from '../declare-group.ts';
 import { totalLeftBehind } from '../group-start.ts';
 import type { GroupReference, LoadedGroup } from '../load-group.ts';
-import { loadGroup } from '../load-group.ts';
+import { loadGroup, readGroup, withCorrectedTimes } from '../load-group.ts';
 
 export interface SuperGroupReference {
   readonly superStream: SuperStreamName;
@@ -54,9 +54,17 @@ export async function partitionGroups(
 
 export async function loadFirstGroup(
   components: Pick<Components, 'log' | 'groups' | 'clock' | 'layout'>,
+  partitions: PartitionGroups,
+): Promise<LoadedGroup> {
+  return await withCorrectedTimes(components, await readFirstGroup(components, partitions));
+}
+
+/** For a caller that only reports. */
+export async function readFirstGroup(
+  components: Pick<Components, 'log' | 'groups' | 'clock' | 'layout'>,
   { reference, first }: PartitionGroups,
 ): Promise<LoadedGroup> {
-  const loaded = await loadOrNone(components, first);
+  const loaded = await readOrNone(components, first);
   if (loaded === undefined) throw superGroupNotFound(reference);
   return loaded;
 }
@@ -67,19 +75,19 @@ export async function requireWholeGroup(
   reference: SuperGroupReference,
 ): Promise<PartitionGroups> {
   const partitions = await partitionGroups(components, reference);
-  const found = await inWaves(partitions.all, (one) => loadOrNone(components, one));
+  const found = await inWaves(partitions.all, (one) => readOrNone(components, one));
   const lacking = partitions.all.filter((_, index) => found[index] === undefined);
   if (lacking.length === partitions.all.length) throw superGroupNotFound(reference);
   if (lacking.length > 0) throw incomplete(reference, lacking);
   return partitions;
 }
 
-async function loadOrNone(
+async function readOrNone(
   components: Pick<Components, 'log' | 'groups' | 'clock' | 'layout'>,
   { reference }: PartitionGroup,
 ): Promise<LoadedGroup | undefined> {
   try {
-    return await loadGroup(components, reference);
+    return await readGroup(components, reference);
   } catch (error) {
     if (error instanceof LogError && error.code === 'group_not_found') return undefined;
     throw error;

@@ -29,7 +29,7 @@ import {
 import type { ReceiveRequest } from '../receive/receive-request.ts';
 import { groupFull, memberRequired, requireReceiver } from '../receive/receive-request.ts';
 import { retryGroupUpdate, saveChange } from '../save-change.ts';
-import { loadFirstGroup, type PartitionGroups } from './partition-groups.ts';
+import { loadFirstGroup, type PartitionGroups, readFirstGroup } from './partition-groups.ts';
 import type { PartitionToken } from './partition-token.ts';
 
 export interface Assignment {
@@ -167,7 +167,7 @@ export async function listSuperGroupMembers(
   components: Components,
   partitions: PartitionGroups,
 ): Promise<readonly SuperGroupMember[]> {
-  const { entry } = await loadFirstGroup(components, partitions);
+  const { entry } = await readFirstGroup(components, partitions);
   const members = await inWaves(partitions.all, (one) => listMembers(components, one.reference));
   return joinMembers(members, entry.settings.mode);
 }
