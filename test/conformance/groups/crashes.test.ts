@@ -297,6 +297,37 @@ describe.each(STORES)('in %s', (store) => {
     },
   );
 
+  const EXTENSIONS = {
+    'without receiving': ({ post }, { claim }) => post('extend', { claim, lease: '20s' }),
+    'in its partition alone': async ({ post, request }, { claim }) => {
+      const [, partition, own] = claim.match(/^(\d+)\W(.*)/);
+      await request(`POST /v1/streams/o-${partition}/groups/g/extend`, {
+        claim: own,
+        lease: '20s',
+      });
+      expect((await post('receive', { member: 'a' })).messages).toEqual([]);
+    },
+  };
+
+  test.for(Object.keys(EXTENSIONS))(
+    'S22: a member of a super stream gets no second message while it extends an isolated one %s',
+    async (way) => {
+      const world = await open(store, { source: 'super stream', count: 1 }, 2);
+      await world.post('receive', { member: 'crashing' });
+      await world.api.clock.run(10_000);
+      const isolated = await world.post('receive', { member: 'a' });
+      await world.publish(world.path, ...[...'abcdef'].map((key) => ({ text: key, key })));
+      for (let round = 0; round < 6; round++) {
+        await EXTENSIONS[way](world, isolated);
+        await world.api.clock.run(15_000);
+      }
+
+      expect((await world.post('receive', { member: 'a' })).messages).toEqual([]);
+      await world.post('ack', { claim: isolated.claim });
+      expect((await world.post('receive', { member: 'a' })).messages).not.toEqual([]);
+    },
+  );
+
   test('S22 Q4: a queue with one attempt never delivers twice', async () => {
     const size = { source: 'queue', count: 4, concurrency: 2, max: 2 };
     const world = await open(store, size, 1);

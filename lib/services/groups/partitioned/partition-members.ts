@@ -7,7 +7,6 @@ import type { GroupChange } from '../../../core/groups/group-change.ts';
 import {
   assignedMember,
   type GroupState,
-  laneOfClaim,
   memberBy,
   presentMembers,
 } from '../../../core/groups/group-state.ts';
@@ -17,20 +16,12 @@ import { isRegistered, planPresence, presenceLane } from '../../../core/groups/p
 import { shortHash } from '../../../core/groups/short-hash.ts';
 import type { Components } from '../../components.ts';
 import { inWaves } from '../../shared/in-waves.ts';
-import { parseToken } from '../claim-token.ts';
 import { type GroupMember, listMembers } from '../describe-group.ts';
-import {
-  type LoadedGroup,
-  loadGroup,
-  viewOfLanes,
-  viewWithoutRows,
-  withLanes,
-} from '../load-group.ts';
+import { type LoadedGroup, loadGroup, viewWithoutRows, withLanes } from '../load-group.ts';
 import type { ReceiveRequest } from '../receive/receive-request.ts';
 import { groupFull, memberRequired, requireReceiver } from '../receive/receive-request.ts';
 import { retryGroupUpdate, saveChange } from '../save-change.ts';
 import { loadFirstGroup, type PartitionGroups, readFirstGroup } from './partition-groups.ts';
-import type { PartitionToken } from './partition-token.ts';
 
 export interface Assignment {
   /** Partition numbers, or undefined if the member may receive from all partitions. */
@@ -172,21 +163,12 @@ export async function listSuperGroupMembers(
   return joinMembers(members, entry.settings.mode);
 }
 
-/** Extends the registration of the claim's owner to `untilMs`. */
+/** Extends a member's registration to `untilMs`. */
 export async function renewPresence(
   components: Components,
   { first }: PartitionGroups,
-  { partition, claim, untilMs }: PartitionToken & { readonly untilMs: number },
+  { key, untilMs }: { readonly key: string; readonly untilMs: number },
 ): Promise<void> {
-  const { n } = parseToken(claim);
-  const loaded = await loadGroup(components, partition.reference);
-  const { state } = laneView(
-    await viewOfLanes(components, loaded, [laneOfClaim(n)]),
-    laneOfClaim(n),
-  );
-  const order = state.claims.get(n)?.order;
-  const key = state.members.find((one) => one.order === order)?.key;
-  if (key === undefined || partition.number === first.number) return;
   const registry = await loadGroup(components, first.reference);
   const view = await presenceView(components, registry, key);
   const index = presenceLane(view, { key });

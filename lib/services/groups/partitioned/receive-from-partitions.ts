@@ -179,7 +179,7 @@ class PartitionsReceive {
     const held = await openClaimsIn(components, this.#partitions.all, shortHash(this.#member()));
     const isolated = held.find(({ isIsolated }) => isIsolated);
     if (isolated === undefined) return undefined;
-    // The lease may have been extended.
+    // An extension does not renew the flag if it was interrupted, or served by an earlier release.
     await flagIsolation(components, this.#partitions, isolated.deadlineMs);
     return { ...this.#nothing(), againMs: isolated.deadlineMs };
   }

@@ -1,11 +1,20 @@
 /** Settles and extends a super stream's claims in the partition that the token names (SPEC S3). */
+import { laneOfClaim } from '../../../core/groups/group-state.ts';
+import { laneView } from '../../../core/groups/group-view.ts';
 import type { Components } from '../../components.ts';
 import { afterWrite } from '../../shared/log-error.ts';
+import { parseToken } from '../claim-token.ts';
+import { loadGroup, viewOfLanes } from '../load-group.ts';
 import { extendClaim, type Settled, settleClaim } from '../settle-claim.ts';
 import type { SettlementRequest } from '../settlement-request.ts';
-import { partitionGroups, type SuperGroupReference } from './partition-groups.ts';
+import {
+  type PartitionGroups,
+  partitionGroups,
+  type SuperGroupReference,
+} from './partition-groups.ts';
+import { flagIsolation, openClaimsIn } from './partition-isolation.ts';
 import { renewPresence } from './partition-members.ts';
-import { parsePartitionToken, withToken } from './partition-token.ts';
+import { type PartitionToken, parsePartitionToken, withToken } from './partition-token.ts';
 
 export async function settleInPartition(
   components: Components,
@@ -18,7 +27,6 @@ export async function settleInPartition(
   return await withToken(request.claim, settled);
 }
 
-/** Also renews the member's presence for all partitions (SPEC S16). */
 export async function extendInPartition(
   components: Components,
   reference: SuperGroupReference,
@@ -29,8 +37,29 @@ export async function extendInPartition(
   const { partition, claim } = token;
   const extending = extendClaim(components, partition.reference, { ...requested, claim });
   const extended = await withToken(requested.claim, extending);
-  await renewPresence(components, partitions, { ...token, untilMs: extended.deadlineMs }).catch(
+  await renewInFirst(components, partitions, { ...token, untilMs: extended.deadlineMs }).catch(
     afterWrite,
   );
   return extended;
+}
+
+/** The first partition records for all that the claim's member is present, and that it is isolating (SPEC S16, S22). */
+async function renewInFirst(
+  components: Components,
+  partitions: PartitionGroups,
+  { partition, claim: token, untilMs }: PartitionToken & { readonly untilMs: number },
+): Promise<void> {
+  const { n } = parseToken(token);
+  const lane = laneOfClaim(n);
+  const loaded = await loadGroup(components, partition.reference);
+  const { state } = laneView(await viewOfLanes(components, loaded, [lane]), lane);
+  const claim = state.claims.get(n);
+  const key = state.members.find(({ order }) => order === claim?.order)?.key;
+  if (claim === undefined || key === undefined) return;
+  if (partition.number !== partitions.first.number)
+    await renewPresence(components, partitions, { key, untilMs });
+  // Only a retry can be isolated, so other claims need no read of the rows.
+  const held = claim.ofRows ? await openClaimsIn(components, [partition], key) : [];
+  if (held.some(({ isIsolated }) => isIsolated))
+    await flagIsolation(components, partitions, untilMs);
 }
