@@ -38,7 +38,7 @@ export function fairnessOf({ fairness, max_in_flight_per_key: limit }: FairnessV
 }
 
 /** The field that an error about these settings names. */
-export function fairnessField({ maxInFlightPerKey }: Fairness): string {
+function fairnessField({ maxInFlightPerKey }: Fairness): string {
   return maxInFlightPerKey === undefined ? 'fairness' : 'max_in_flight_per_key';
 }
 

@@ -6,8 +6,6 @@
 import { type Offset, offset } from '../log/ids.ts';
 import { nextSweepTask, queueView } from '../queues/plan-sweep.ts';
 import { isRegulated } from '../queues/queue-state.ts';
-import { holdsIsolated, planSharing } from './crashes.ts';
-import { countOfRows } from './delivery-row.ts';
 import type { ClaimChange, GroupChange, SettledClaim } from './group-change.ts';
 import {
   type Claim,
@@ -22,7 +20,7 @@ import { runCountOf, runOf } from './offset-runs.ts';
 import { claimOf } from './plan-claim.ts';
 import { rootSizeFor, toleratesLanes } from './plan-lanes.ts';
 import { nextStructure } from './plan-maintenance.ts';
-import { isFreshNext, type Receiver } from './plan-receive.ts';
+import { allowanceOf, isFreshNext, type Receiver } from './plan-receive.ts';
 import { planSettlement, type Settlement } from './plan-settlement.ts';
 
 export interface JointReceive {
@@ -88,10 +86,10 @@ export class JointClaims {
     const closed = settlement && this.#closedBy(settlement, all);
     if (settlement && !closed) return undefined;
     const held = all.filter((claim) => claim !== closed);
-    if (holdsIsolated(view, held) || planSharing(view, held)) return undefined;
+    const { max, sharing } = allowanceOf(view, receiver, held);
+    if (sharing) return undefined;
     const first = this.#claimed;
-    const max = Math.min(receiver.max, view.settings.maxInFlight - countOfRows(held));
-    const end = offset(Math.min(first + Math.max(max, 0), view.next));
+    const end = offset(Math.min(first + max, view.next));
     if (end === first || !this.#hasRoom(receiver, closed) || !read(first, end)) return undefined;
 
     const untilMs = Math.max(known.untilMs, view.nowMs + receiver.leaseMs);

@@ -14,7 +14,7 @@ import { parseFilter, parseMatch } from '../filter/parse-filter.ts';
 import { LAYOUT_OF } from '../layout-features.ts';
 import { formatDuration } from '../log/duration.ts';
 import { withoutAliases } from '../log/field-aliases.ts';
-import type { Fields, FieldTable, RejectedSetting, ValuesOf } from '../log/field-table.ts';
+import type { Field, Fields, FieldTable, RejectedSetting, ValuesOf } from '../log/field-table.ts';
 import {
   compareFields,
   customType,
@@ -79,51 +79,66 @@ const BACK_OFF_FIELDS = {
 /** The table layout that the field needs (PROTOCOL R27). */
 export const JITTER = { field: 'backoff.jitter', layout: LAYOUT_OF.jitter };
 
+interface GroupField extends Field {
+  /** The table layout that any value but the default needs (PROTOCOL R27). */
+  readonly layout: number;
+}
+
 export const GROUP_FIELDS = {
   mode: {
+    layout: LAYOUT_OF.basics,
     type: enumType(GROUP_MODES),
     default: 'shared',
     description:
       '`shared`: all members receive messages. `single_active`: only the longest-standing member does.',
   },
   ordering: {
+    layout: LAYOUT_OF.basics,
     type: enumType(ORDERINGS),
     default: 'none',
     description:
       'With `key`, a message waits until earlier messages with its key are acknowledged or dead, unless they are in the same batch.',
   },
-  ...FAIRNESS_FIELDS,
+  fairness: { ...FAIRNESS_FIELDS.fairness, layout: LAYOUT_OF.fairness },
+  max_in_flight_per_key: { ...FAIRNESS_FIELDS.max_in_flight_per_key, layout: LAYOUT_OF.fairness },
   lease: {
+    layout: LAYOUT_OF.basics,
     type: durationType({ min: LEASE_MS_MIN, max: LEASE_MS_MAX }),
     default: 30_000,
     description: 'Time allowed to settle a batch (the visibility timeout), from `1s` to `12h`.',
   },
   max_in_flight: {
+    layout: LAYOUT_OF.basics,
     type: integerType({ min: 1, max: 100_000 }),
     default: 1_000,
     description: 'Maximum number of unsettled messages per member.',
   },
   max_attempts: {
+    layout: LAYOUT_OF.basics,
     type: integerType({ min: 1, max: 10_000 }),
     default: MAX_ATTEMPTS_DEFAULT,
     description: 'A message is dead after this many failures.',
   },
   max_delays: {
+    layout: LAYOUT_OF.basics,
     type: integerType({ min: 0 }),
     description: 'A message postponed more often than this is dead. Unlimited if unset.',
   },
   backoff: {
+    layout: LAYOUT_OF.basics,
     type: objectType(BACK_OFF_FIELDS),
     default: withDefaults(BACK_OFF_FIELDS, {}),
     description: 'The exponential delay between retries.',
   },
   // Validated from its source text by `filterOf`.
   filter: {
+    layout: LAYOUT_OF.basics,
     type: customType((input) => input),
     description:
       'Delivers only matching messages. Uses the read filter syntax, and is stored verbatim.',
   },
   match: {
+    layout: LAYOUT_OF.basics,
     type: customType((input, path) => {
       const match = typeof input === 'string' ? parseMatch(input) : undefined;
       if (match === undefined) throw invalidSetting(path, 'must be all or any');
@@ -133,11 +148,13 @@ export const GROUP_FIELDS = {
     description: 'Whether `all` or `any` of the filter’s conditions must match.',
   },
   match_unfiltered: {
+    layout: LAYOUT_OF.basics,
     type: flagType,
     default: false,
     description: 'Also delivers messages without an `x-stream-filter-value` header.',
   },
   routing_key_globs: {
+    layout: LAYOUT_OF.basics,
     type: customType((input, path) => {
       const globs = parseGlobs(input);
       if (typeof globs === 'string') throw invalidSetting(path, globs);
@@ -147,18 +164,24 @@ export const GROUP_FIELDS = {
     description:
       'Delivers only messages whose routing key matches a pattern. `*` matches zero or more characters, including dots. An empty list matches every message.',
   },
-  ...DEAD_LETTER_FIELDS,
+  dead_letter_exchange: { ...DEAD_LETTER_FIELDS.dead_letter_exchange, layout: LAYOUT_OF.basics },
+  dead_letter_routing_key: {
+    ...DEAD_LETTER_FIELDS.dead_letter_routing_key,
+    layout: LAYOUT_OF.basics,
+  },
   inactive_after: {
+    layout: LAYOUT_OF.basics,
     type: durationType({ min: 1 }),
     description: 'After this long without use, the group stops blocking retention.',
   },
   retain_retries: {
+    layout: LAYOUT_OF.retainRetries,
     type: flagType,
     default: false,
     description:
       'Makes pending retries block retention. Otherwise retention can remove them, and they count as `dropped`.',
   },
-} satisfies FieldTable;
+} satisfies Readonly<Record<string, GroupField>>;
 
 export const GROUP_ALIASES = DEAD_LETTER_ALIASES;
 
@@ -246,17 +269,37 @@ export function groupFields(settings: GroupSettings) {
   };
 }
 
-/** The stored form, read by {@link decodeGroup}. */
+interface LayoutNeed {
+  readonly field: string;
+  readonly layout: number;
+}
+
+const DEFAULT_FIELDS: Fields = groupFields(GROUP_DEFAULTS);
+/** The fields that some earlier build does not know. */
+const LATER_FIELDS: readonly LayoutNeed[] = Object.entries(GROUP_FIELDS)
+  .map(([field, { layout }]) => ({ field, layout }))
+  .filter(({ layout }) => layout > LAYOUT_OF.basics);
+
+function isDefault(fields: Fields, name: string): boolean {
+  return JSON.stringify(fields[name]) === JSON.stringify(DEFAULT_FIELDS[name]);
+}
+
+/** The setting that needs the highest table layout. Among equals it is the last, which may imply an earlier one. */
+export function newestGroupSetting(settings: GroupSettings): LayoutNeed | undefined {
+  const fields = groupFields(settings);
+  const used = LATER_FIELDS.filter(({ field }) => !isDefault(fields, field));
+  if (settings.backOff.jitter) used.push(JITTER);
+  return used.sort((a, b) => a.layout - b.layout).at(-1);
+}
+
+/** The stored form, read by {@link decodeGroup}. It omits the defaults of later fields, so that earlier builds read it. */
 export function encodeGroup(settings: GroupSettings): string {
-  // Earlier table layouts lack these fields, so their defaults are not stored.
-  const { filter, retainRetries } = settings;
-  return JSON.stringify({
+  const stored: Record<string, unknown> = {
     ...groupFields(settings),
-    retain_retries: retainRetries,
-    fairness: settings.fairness,
-    max_in_flight_per_key: settings.maxInFlightPerKey,
-    filter: filter.text,
-  });
+    filter: settings.filter.text,
+  };
+  for (const { field } of LATER_FIELDS) if (isDefault(stored, field)) stored[field] = undefined;
+  return JSON.stringify(stored);
 }
 
 export function decodeGroup(text: string): ParsedGroup | RejectedSetting {

@@ -328,14 +328,30 @@ function isAssigned({ state, nowMs }: GroupView, receiver: Receiver, member: Mem
   return assignedMember(present, receiver.partition) === member.order;
 }
 
+interface Allowance {
+  readonly max: number;
+  /** Must be written before the member takes any. */
+  readonly sharing?: GroupChange | undefined;
+}
+
+/** How many messages a member may take beside the claims that it holds. Joint claims obey it too. */
+export function allowanceOf(
+  view: GroupView,
+  receiver: Receiver,
+  held: readonly Claim[],
+): Allowance {
+  const room = view.settings.maxInFlight - countOfRows(held);
+  const max = Math.max(Math.min(receiver.max, room), 0);
+  if (receiver.isGateway) return { max };
+  return holdsIsolated(view, held) ? { max: 0 } : { max, sharing: planSharing(view, held) };
+}
+
 function takeMessages(view: GroupView, { receiver, member, source }: Taking): ReceiveStep {
   const replaced = source.kind === 'expired' ? source.claim : undefined;
   // An expired claim waits behind this source, so it must not use up a limit.
   const held = openClaimsOf(view, receiver.key);
-  if (!receiver.isGateway && holdsIsolated(view, held)) return idleStep(view, receiver);
-  const max = Math.min(receiver.max, view.settings.maxInFlight - countOfRows(held));
-  if (max <= 0) return idleStep(view, receiver);
-  const sharing = receiver.isGateway ? undefined : planSharing(view, held);
+  const { max, sharing } = allowanceOf(view, receiver, held);
+  if (max === 0) return idleStep(view, receiver);
   if (sharing !== undefined) return { kind: 'maintenance', change: sharing };
   const others = [...laneView(view, laneFor(view, receiver)).state.claims.values()].filter(
     (claim) => claim !== replaced,

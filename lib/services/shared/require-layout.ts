@@ -1,8 +1,7 @@
 /** Refuses a feature whose stored structures an older build on the same table would misread (PROTOCOL R27). */
 
-import { fairnessField } from '../../core/fairness/settings.ts';
 import type { GroupSettings } from '../../core/groups/group.ts';
-import { JITTER } from '../../core/groups/parse-group.ts';
+import { newestGroupSetting } from '../../core/groups/parse-group.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
@@ -56,11 +55,7 @@ export async function requireGroupLayout(
   settings: GroupSettings,
   before?: GroupSettings,
 ): Promise<void> {
-  const { retainRetries, backOff, fairness } = settings;
-  if (fairness && !before?.fairness)
-    await requireLayout(ports, LAYOUT_OF.fairness, fairnessField(settings));
-  if (backOff.jitter && !before?.backOff.jitter)
-    await requireLayout(ports, JITTER.layout, JITTER.field);
-  if (retainRetries && !before?.retainRetries)
-    await requireLayout(ports, LAYOUT_OF.retainRetries, 'retain_retries');
+  const newest = newestGroupSetting(settings);
+  const stored = (before && newestGroupSetting(before)?.layout) ?? LAYOUT_OF.basics;
+  if (newest && newest.layout > stored) await requireLayout(ports, newest.layout, newest.field);
 }

@@ -9,6 +9,7 @@ import { runOf } from '../../../lib/core/groups/offset-runs.ts';
 import { planFreshClaim } from '../../../lib/core/groups/plan-claim.ts';
 import { planReceive } from '../../../lib/core/groups/plan-receive.ts';
 import { planGroupSettlement } from '../../../lib/core/groups/plan-settlement.ts';
+import { changesOf, SOURCES } from '../../combinations/settings.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { GroupHarness } from './group-harness.ts';
 
@@ -35,6 +36,18 @@ function createDraws(seed) {
   return { below, pick: (items) => items[below(items.length)] };
 }
 
+/** Each value that the field table suggests, unless it rules joint claims out. A new field joins by itself. */
+const SETTINGS = changesOf('group', {}).filter((fields) => {
+  const group = new GroupHarness(SOURCES.group.parse(fields));
+  group.publish(1);
+  return allowsJointClaims(group.view());
+});
+
+function drawSettings(seed, { pick }) {
+  const fields = { max_in_flight: pick([2, 4, 1_000]), ...SETTINGS[seed % SETTINGS.length] };
+  return SOURCES.group.parse(fields).settings;
+}
+
 function drawReceive(group, { below, pick }) {
   const claim = pick([...group.content.state.claims.values(), undefined]);
   const owner = group.content.state.members.find(({ order }) => order === claim?.order)?.key;
@@ -46,7 +59,10 @@ function drawReceive(group, { below, pick }) {
     ...(below(12) === 0 && { rejection: { kind: 'delayed', delayMs: 5_000, reason: '' } }),
   };
   const key = owner && below(8) > 0 ? owner : pick(MEMBERS);
-  return { receiver: { ...group.receiver(key, options), rootSize: 6 }, settlement };
+  return {
+    receiver: { ...group.receiver(key, options), rootSize: 6, isGateway: key === 'e5' },
+    settlement,
+  };
 }
 
 /** Returns the number of receives that were planned jointly. */
@@ -89,7 +105,7 @@ test('S2: joint claims equal the claims of receives that are planned in turn', {
   let count = 0;
   for (let seed = 0; seed < 150; seed++) {
     const draws = createDraws(seed);
-    const group = new GroupHarness({ settings: { maxInFlight: draws.pick([2, 4, 1_000]) } });
+    const group = new GroupHarness({ settings: drawSettings(seed, draws) });
     for (let round = 0; round < 40; round++) {
       group.publish(draws.below(12));
       // Less than a minute in all, after which the two ways evict absent members at different rates.
