@@ -2,7 +2,9 @@
  * The client's error type, for both server errors and connection failures. `sideEffects` is `none` only when nothing
  * was or will be stored (SPEC P7).
  */
+
 import type { ErrorCode, SideEffects } from '../wire/error-codes.ts';
+import { markClass } from './class-mark.ts';
 
 /** Codes that originate in the client. */
 type ClientCode =
@@ -61,6 +63,8 @@ export class ClientError extends Error {
     this.retryAfterMs = options.retryAfterMs;
   }
 }
+
+markClass(ClientError, 'ClientError');
 
 /** An unparsable 2xx response. Retryable, because it may have been truncated in transit. */
 export function badAnswer(reason: string, cause?: unknown): ClientError {

@@ -2,9 +2,11 @@
  * A received message, parsed lazily. `body` is a view into its page, so `slice()` it to keep it without retaining the
  * whole page.
  */
+
 import { scanFields } from '../wire/json-text.ts';
 import type { WireRecord } from '../wire/record.ts';
 import { parseTraceparent, parseTracestate } from '../wire/trace-context.ts';
+import { markClass } from './class-mark.ts';
 
 /** Preserves a byte order mark and throws on invalid UTF-8. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
@@ -74,6 +76,8 @@ export class Message<Payload = unknown> {
     return parseFields(this.#properties);
   }
 }
+
+markClass(Message, 'Message');
 
 /** Scans field names from the text, because V8's JSON.parse can confuse names that contain escapes. */
 function parseFields(text: Uint8Array | undefined): JsonMembers {

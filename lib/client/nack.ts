@@ -1,5 +1,6 @@
 /** Nack options, and the error that a handler throws to set them (SPEC S7). */
 
+import { markClass } from './class-mark.ts';
 import type { Duration } from './group-settings.ts';
 
 export interface NackOptions {
@@ -34,6 +35,9 @@ export class InvalidPayload extends Nack {
   }
 }
 
+markClass(Nack, 'Nack');
+markClass(InvalidPayload, 'InvalidPayload');
+
 /** A subclass of `Error` often sets no name. */
 function errorTypeOf(error: Error): string {
   if (error instanceof InvalidPayload) return 'InvalidPayload';
@@ -41,13 +45,28 @@ function errorTypeOf(error: Error): string {
   return shortText(String(name || 'Error'));
 }
 
+/** `instanceof` alone misses an error of another realm. */
+function isError(value: unknown): value is Error {
+  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]';
+}
+
+/** Adds the cause, because a message such as "fetch failed" says little. */
+function reasonOf(thrown: unknown): string {
+  const { message, cause } = Object(thrown);
+  const reason = String(message || (isError(thrown) ? thrown.name : thrown));
+  const detail: unknown = cause?.message || cause?.code || cause;
+  return typeof detail === 'string' && !reason.includes(detail) ? `${reason} (${detail})` : reason;
+}
+
 /** Never throws, whatever a handler threw. */
 export function rejectionOf(thrown: unknown): Rejection {
   try {
-    const reason = String(thrown instanceof Error ? thrown.message || thrown.name : thrown);
-    const errorType = thrown instanceof Error ? errorTypeOf(thrown) : undefined;
-    const options = thrown instanceof Nack && thrown.options;
-    return JSON.parse(JSON.stringify({ ...options, reason, errorType }));
+    const reason = reasonOf(thrown);
+    const errorType = isError(thrown) ? errorTypeOf(thrown) : undefined;
+    const options = thrown instanceof Nack ? thrown.options : undefined;
+    const copy = JSON.parse(JSON.stringify({ ...options, reason, errorType }));
+    // The copy has null for a delay that is not finite, which would hide it from the warning.
+    return typeof options?.delay === 'number' ? { ...copy, delay: options.delay } : copy;
   } catch {
     return { reason: 'the handler threw a value that cannot be described' };
   }

@@ -135,7 +135,7 @@ function failureFields(
   if (Number.isInteger(ms) && ms >= 0 && ms <= NACK_DELAY_MS_MAX) return { ...fields, delay: ms };
   warnOnce(
     warn,
-    `ignoring the delay ${JSON.stringify(delay)} of a Nack; use a duration of up to 30 days, such as '10m'`,
+    `ignoring the delay ${typeof delay === 'number' ? delay : JSON.stringify(delay)} of a Nack; use a duration of up to 30 days, such as '10m'`,
   );
   return fields;
 }

@@ -1,0 +1,48 @@
+import { runInNewContext } from 'node:vm';
+import { build } from 'esbuild';
+import { expect, test } from 'vitest';
+import { ClientError } from '../../lib/client/client-error.ts';
+import { Message } from '../../lib/client/message.ts';
+import { Nack, rejectionOf } from '../../lib/client/nack.ts';
+import { prepareMessage } from '../../lib/client/outgoing-message.ts';
+
+test('LR12: the classes of another bundle count as the client’s own', async () => {
+  const contents = ['nack', 'message', 'client-error']
+    .map((name) => `export * from './${name}.ts';`)
+    .join('');
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: `${import.meta.dirname}/../../lib/client` },
+    bundle: true,
+    minify: true,
+    globalName: 'copy',
+    write: false,
+  });
+  const copy = runInNewContext(`${outputFiles[0].text};copy`, { TextDecoder, TextEncoder });
+  const place = { offset: 0, timestamp: 0 };
+  const record = { body: Buffer.from('1'), contentType: 'a/b', headers: Buffer.from('{"n":1.50}') };
+  class Later extends Nack {}
+
+  expect(rejectionOf(new copy.Nack('closed', { delay: '1h' }))).toEqual({
+    reason: 'closed',
+    delay: '1h',
+    errorType: 'Nack',
+  });
+  expect(copy.invalid('a', 'b') instanceof ClientError).toBe(true);
+  expect(prepareMessage(new copy.Message(place, record))).toEqual(
+    prepareMessage(new Message(place, record)),
+  );
+  expect([new Later(''), new Nack(''), null].map((one) => one instanceof Later)).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
+
+test.each([
+  ['declined', { message: 'declined', code: 402 }],
+  ['fetch failed (reset)', new TypeError('fetch failed', { cause: new Error('reset') })],
+  ['failed (ECONNREFUSED)', new Error('failed', { cause: { message: '', code: 'ECONNREFUSED' } })],
+  ['failed: reset', { message: 'failed: reset', cause: 'reset' }],
+])('LR12: a thrown object has the reason %j', (reason, thrown) => {
+  expect(rejectionOf(thrown).reason).toBe(reason);
+});
