@@ -19,6 +19,11 @@ export function parseExact(text: string): unknown {
   return value;
 }
 
+/** Whether the value comes from a description, and so is in its stored form. */
+export function isDescribed(value: unknown): boolean {
+  return sources.has(value as object);
+}
+
 /** The text that the value was parsed from if it is unchanged, or else its serialized form. */
 export function sourceOf(value: unknown, serialized: string): string {
   const source = sources.get(value as object);

@@ -81,7 +81,7 @@ export async function publishRequest<Result>(
     return combiner?.publish(attempt) ?? sendPublish(transport, attempt);
   };
   const turn =
-    schema && callOrderOf(transport).turn(path, checkAllOutgoing(schema, given, prepared));
+    schema && callOrderOf(transport).turn(path, checkAllOutgoing(schema, given, prepared, warn));
   if (turn !== undefined) await turn;
   let mayBeStored = false;
   for (let failures = 1; ; failures++) {

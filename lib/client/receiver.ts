@@ -9,7 +9,7 @@ import type { Gap } from './page.ts';
 import type { PushSource } from './pushed-call.ts';
 import { type Reading, reading } from './reading.ts';
 import { drawName, receive, warnOfGap } from './receive.ts';
-import { checkIncoming, type Schema, validMessages } from './schema.ts';
+import { checkClaimed, type Schema, validMessages } from './schema.ts';
 import type { Handler, HandlerOptions } from './work.ts';
 import { type StopOptions, WorkStop } from './work-stop.ts';
 
@@ -111,7 +111,7 @@ export class Receiver<Payload = unknown> extends Handlers<Payload> {
   async #valid(claim: HeldClaim): Promise<Claim<Payload>> {
     const { schema } = this;
     const valid = schema
-      ? await validMessages(claim, (one) => checkIncoming(schema, one, this.#context))
+      ? await validMessages(claim, (one) => checkClaimed(schema, one, this.#context))
       : claim;
     return valid as Claim<Payload>;
   }

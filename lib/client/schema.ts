@@ -1,23 +1,17 @@
 /** Validates JSON payloads with any Standard Schema validator, such as those of zod, Valibot and ArkType (SPEC LR12). */
+
 import { decodeRecord } from '../wire/record.ts';
 import { VarintReader } from '../wire/varint.ts';
 import type { Claim, HeldClaim } from './claim.ts';
-import { invalid } from './client-error.ts';
+import { type ClientError, invalid } from './client-error.ts';
+import { isDescribed } from './exact-json.ts';
 import { type GroupPlace, ignored } from './group-request.ts';
 import { Message } from './message.ts';
 import { InvalidPayload, type Nack, rejectionOf } from './nack.ts';
-import { warnOnConsole } from './options.ts';
+import { type Warn, warnOnConsole, warnOnce } from './options.ts';
 import { type OutgoingMessage, prepareMessage } from './outgoing-message.ts';
 import type { DeliveredMessage } from './received.ts';
-
-interface Issue {
-  readonly message: string;
-  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
-}
-
-type Result<Output> =
-  | { readonly value: Output; readonly issues?: undefined }
-  | { readonly issues: readonly Issue[] };
+import { type Issue, keysOf, type Result, validateStored } from './stored-dates.ts';
 
 /** The part of Standard Schema, version 1, that the client uses. */
 export interface Schema<Output = unknown, Input = Output> {
@@ -40,9 +34,9 @@ export function requireSchema<Given extends Schema>(schema: Given | undefined): 
 }
 
 function describe(issues: readonly Issue[]): string {
-  const lines = issues.map(({ message, path = [] }) => {
-    const keys = path.map((step) => String(typeof step === 'object' ? step.key : step));
-    return keys.length === 0 ? message : `${keys.join('.')}: ${message}`;
+  const lines = issues.map((issue) => {
+    const keys = keysOf(issue);
+    return keys.length === 0 ? issue.message : `${keys.join('.')}: ${issue.message}`;
   });
   return `invalid payload: ${lines.join('; ')}`;
 }
@@ -56,48 +50,128 @@ function storedJson(record: Uint8Array): unknown {
   }
 }
 
-/** A schema's input type can have values that serialize themselves, such as a `Date`, so these are put back. */
-function withOwnForms(stored: unknown, given: unknown): unknown {
-  if (typeof Object(given).toJSON === 'function') return given;
+/** The paths of the values that JSON changes. An array's elements share the path `name[]`. */
+interface Changes {
+  /** These serialize themselves, as a `Date` or a `URL` does. */
+  readonly converted: Set<string>;
+  /** These become null or an empty object. */
+  readonly lost: Set<string>;
+}
+
+function isLostInJson(value: unknown): boolean {
+  if (typeof value === 'number') return !Number.isFinite(value);
+  return value instanceof Map || value instanceof Set || value instanceof RegExp;
+}
+
+/** A schema's input type can have values that serialize themselves, so these are put back. */
+function withOwnForms(
+  stored: unknown,
+  given: unknown,
+  { path, changes }: { readonly path: string; readonly changes: Changes },
+): unknown {
+  if (typeof Object(given).toJSON === 'function') {
+    changes.converted.add(path);
+    return given;
+  }
+  if (isLostInJson(given)) changes.lost.add(path);
   if (typeof stored !== 'object' || stored === null) return stored;
-  for (const [name, value] of Object.entries(stored))
-    Reflect.set(stored, name, withOwnForms(value, Object(given)[name]));
+  for (const [name, value] of Object.entries(stored)) {
+    const inner = Array.isArray(stored) ? `${path}[]` : `${path}.${name}`;
+    Reflect.set(stored, name, withOwnForms(value, Object(given)[name], { path: inner, changes }));
+  }
   return stored;
+}
+
+const NAMED_FIELDS_MAX = 5;
+
+function listed(paths: ReadonlySet<string>): string {
+  return [...paths].slice(0, NAMED_FIELDS_MAX).join(', ');
+}
+
+/** Validates as a reader does. It only warns, because a reader without the schema can use the message. */
+async function warnOfChanges(
+  { converted, lost }: Changes,
+  read: () => Result | Promise<Result>,
+  warn: Warn,
+): Promise<void> {
+  if (lost.size > 0)
+    warnOnce(
+      warn,
+      `JSON cannot carry ${listed(lost)}, so readers get null or {}; publish a finite number, a string, an array or a plain object`,
+    );
+  if (converted.size === 0) return;
+  let fault: string | undefined;
+  try {
+    const { issues } = await read();
+    if (!issues) return;
+    fault = describe(issues.slice(0, NAMED_FIELDS_MAX));
+  } catch (error) {
+    fault = rejectionOf(error).reason;
+  }
+  const cause = `JSON changes ${listed(converted)}, and readers with this schema will reject the message`;
+  warnOnce(
+    warn,
+    `${cause} (${fault}); make the schema accept the JSON form, and convert it in a transform`,
+    cause,
+  );
 }
 
 /**
  * Checks the encoded `record`, which the caller cannot change any more. Throws, or returns a promise if the validator is
  * asynchronous. The input is sent, because consumers transform it.
  */
+// biome-ignore lint/complexity/useMaxParams: the first three are released.
 export function checkOutgoing(
   schema: Schema,
   message: OutgoingMessage,
   record: Uint8Array = prepareMessage(message, undefined).record,
+  warn: Warn = warnOnConsole,
 ): Promise<void> | undefined {
   const isRead = message instanceof Message;
   if (!isRead && !Object.hasOwn(Object(message), 'json')) return undefined;
-  const check = ({ issues }: Result<unknown>) => {
+  const validator = schema['~standard'];
+  const parse = () => storedJson(record);
+  const read = () => validateStored(validator, parse(), parse);
+  const changes: Changes = { converted: new Set(), lost: new Set() };
+  const check = ({ issues }: Result) => {
     if (issues) throw invalid('json', describe(issues));
+    return warnOfChanges(changes, read, warn).catch(ignored);
   };
-  const stored = storedJson(record);
-  const input = isRead ? stored : withOwnForms(stored, Object(message).json);
-  const result = schema['~standard'].validate(input);
+  const { json } = Object(message);
+  const input = isRead ? undefined : withOwnForms(parse(), json, { path: 'json', changes });
+  const isStoredForm = isRead || (isDescribed(json) && changes.converted.size === 0);
+  const result = isStoredForm ? read() : validator.validate(input);
   return 'then' in result ? result.then(check) : void check(result);
 }
 
 /** Like {@link checkOutgoing}, for messages and their entries in the same order. */
+// biome-ignore lint/complexity/useMaxParams: the first three are released.
 export function checkAllOutgoing(
   schema: Schema,
   messages: readonly OutgoingMessage[],
   entries: readonly { readonly record: Uint8Array }[],
+  warn?: Warn,
 ): Promise<unknown> | undefined {
   const pending = messages.flatMap((message, index) => {
-    const checked = checkOutgoing(schema, message, entries[index]?.record);
+    const checked = checkOutgoing(schema, message, entries[index]?.record, warn);
     // If a later message throws, nothing awaits this one.
     checked?.catch(ignored);
     return checked === undefined ? [] : [checked];
   });
   return pending.length > 0 ? Promise.all(pending) : undefined;
+}
+
+/** zod's `validate` first tries a synchronous parse, which leaves the rejection of an asynchronous refinement unhandled. */
+function readingValidatorOf(schema: Schema): Schema['~standard'] {
+  const standard = schema['~standard'];
+  const zod = Object(schema);
+  if (Object(standard).vendor !== 'zod' || !zod.safeParseAsync) return standard;
+  return {
+    async validate(value) {
+      const { success, data, error } = await zod.safeParseAsync(value);
+      return success ? { value: data } : { issues: error.issues };
+    },
+  };
 }
 
 /**
@@ -111,7 +185,7 @@ export async function validate(schema: Schema, message: Message): Promise<Nack |
   } catch {
     return new InvalidPayload(NOT_JSON);
   }
-  const result = await schema['~standard'].validate(input);
+  const result = await validateStored(readingValidatorOf(schema), input, () => message.json());
   if (result.issues) return new InvalidPayload(describe(result.issues));
   Object.defineProperty(message, 'json', { value: () => result.value });
   return undefined;
@@ -128,32 +202,57 @@ export async function checkIncoming(
   return nack;
 }
 
+/** Like {@link checkIncoming}, where no handler's failure reports what the validator throws. */
+export async function checkClaimed(
+  schema: Schema,
+  message: DeliveredMessage,
+  { warn = warnOnConsole, path }: Pick<GroupPlace, 'warn' | 'path'>,
+): Promise<Nack | undefined> {
+  try {
+    return await checkIncoming(schema, message, { warn, path });
+  } catch (error) {
+    warn(`the schema of ${path()} threw at offset ${message.offset}`, error);
+    throw error;
+  }
+}
+
+async function readingError(schema: Schema, message: Message): Promise<ClientError | undefined> {
+  try {
+    const nack = await validate(schema, message);
+    return nack && invalid('json', nack.message);
+  } catch (cause) {
+    const { reason } = rejectionOf(cause);
+    return invalid('json', `the schema threw at offset ${message.offset}: ${reason}`, cause);
+  }
+}
+
 /** A reader cannot reject a message, so `json()` of an invalid one throws. */
 export async function* checkedReading(
   schema: Schema,
   messages: AsyncIterable<Message>,
 ): AsyncGenerator<Message, void, void> {
   for await (const message of messages) {
-    const nack = await validate(schema, message);
-    if (nack)
+    const error = await readingError(schema, message);
+    if (error)
       Object.defineProperty(message, 'json', {
         value(): never {
-          throw invalid('json', nack.message);
+          throw error;
         },
       });
     yield message;
   }
 }
 
-/** Rejects the claim's invalid messages, and returns a view of the rest. */
+/** Rejects the claim's invalid messages and those for which `check` throws, and returns a view of the rest. */
 export async function validMessages(
   claim: HeldClaim,
   check: (message: DeliveredMessage) => Promise<Nack | undefined>,
 ): Promise<Claim> {
   for (const message of claim.messages) {
     // With key ordering, an earlier nack has returned the later messages of its key.
-    const nack = claim.isOpen(message) ? await check(message) : undefined;
-    if (nack) await claim.nack([message], rejectionOf(nack));
+    if (!claim.isOpen(message)) continue;
+    const rejection = await check(message).then((nack) => nack && rejectionOf(nack), rejectionOf);
+    if (rejection) await claim.fail([message], rejection);
   }
   return {
     messages: claim.messages.filter(claim.isOpen),
