@@ -2,10 +2,12 @@
  * A consumer is a named offset stored on the server. `consume` commits each page when the next is requested, so an
  * unfinished page is redelivered after a restart.
  */
+
 import { ClientError, invalid } from './client-error.ts';
 import type { ReadFilterOptions } from './filter.ts';
+import { jsonRequest } from './json-request.ts';
 import { decodedAnswer } from './message-object.ts';
-import { type Warn, warnOnConsole, withWarnings } from './options.ts';
+import { type Warn, warnOnConsole } from './options.ts';
 import { integer, loadPage, type Page, type PageQuery } from './page.ts';
 import { Poller, type Polling } from './polling.ts';
 import { firstQuery, type LoadPage, type ReportsGeneration, type StartOptions } from './read.ts';
@@ -201,22 +203,11 @@ export class Consumer {
     path: string,
     body?: object,
   ): Promise<ConsumerInfo> {
-    const { transport, retrying, signal } = this.#tools;
-    const bytes = body && new TextEncoder().encode(JSON.stringify(body));
-    const response = await retried(retrying, signal, () =>
-      transport.exchange({
-        method,
-        path,
-        signal,
-        ...(bytes && { headers: { 'content-type': 'application/json' }, body: bytes }),
-      }),
-    );
-    const text = new TextDecoder().decode(response.bytes);
+    const { retrying, signal } = this.#tools;
+    const send = jsonRequest(this.#tools, { method, path }, body);
+    const text = new TextDecoder().decode(await retried(retrying, signal, () => send(signal)));
     const next = integer(/"next":([0-9]+)[,}]/.exec(text)?.[1], 'next');
-    const info: ConsumerInfo = withWarnings(
-      decodedAnswer('the body', () => JSON.parse(text)),
-      this.#tools.warn,
-    );
+    const info: ConsumerInfo = decodedAnswer('the body', () => JSON.parse(text));
     return { ...info, next };
   }
 }

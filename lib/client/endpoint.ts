@@ -1,7 +1,9 @@
 /** Decides where the client's requests go, and which credentials they carry (SPEC LR12). */
+
 import { invalid } from './client-error.ts';
 import { isAwsEndpoint } from './hosts.ts';
 import { signedFetch } from './lambda.ts';
+import { type Warn, warnOnConsole } from './options.ts';
 import { loginOf, type TokenSource, withLogin, withToken } from './token.ts';
 
 export interface Endpoint {
@@ -16,6 +18,7 @@ interface EndpointOptions {
   readonly username?: string | undefined;
   readonly password?: string | undefined;
   readonly fetch?: typeof fetch;
+  readonly onWarning?: Warn;
 }
 
 const URL_RULE =
@@ -23,7 +26,7 @@ const URL_RULE =
 
 const variable = (name: string): string | undefined => Object(globalThis).process?.env?.[name];
 
-/** Checks the options at once, but reads `VARVE_URL` only when the result is first called. */
+/** Checks the options at once, but settles on a `VARVE_URL` only when the result is first called. */
 export function endpointOf(options: EndpointOptions): () => Endpoint {
   const { url, token, username } = options;
   if (token !== undefined && username !== undefined)
@@ -33,7 +36,7 @@ export function endpointOf(options: EndpointOptions): () => Endpoint {
   const locate = (address: URL, anonymous: typeof fetch): Endpoint => {
     const login = loginOf(address, options);
     return {
-      url: `${address.origin}${address.pathname.replace(/\/+$/, '')}`,
+      url: baseOf(address),
       fetch: sendWithToken ?? (login ? withLogin(send, login) : anonymous),
     };
   };
@@ -42,18 +45,43 @@ export function endpointOf(options: EndpointOptions): () => Endpoint {
     if (!isUrl(url)) throw new TypeError(`url ${URL_RULE}, or set VARVE_URL`);
     endpoint = locate(new URL(url), send);
   }
+  const initial = endpoint ? undefined : initialUrl();
   return () => {
     if (endpoint) return endpoint;
-    const address = environmentUrl();
+    const address = environmentUrl(initial);
+    warnIfMoved(initial, address, options.onWarning);
     const maySign = !options.fetch && isAwsEndpoint(address);
     endpoint = locate(address, maySign ? signingIfPossible(send) : send);
     return endpoint;
   };
 }
 
+/** Deno throws without the permission, which a client that sends no request does not need. */
+function initialUrl(): string | undefined {
+  try {
+    return variable('VARVE_URL');
+  } catch {
+    return undefined;
+  }
+}
+
+/** Has no login, so it can be logged. */
+function baseOf({ origin, pathname }: URL): string {
+  return `${origin}${pathname.replace(/\/+$/, '')}`;
+}
+
+function warnIfMoved(initial: string | undefined, address: URL, warn = warnOnConsole): void {
+  if (initial === undefined || !isUrl(initial)) return;
+  const before = baseOf(new URL(initial));
+  if (before === baseOf(address)) return;
+  warn(
+    `VARVE_URL was ${before} at connect(), but this client uses its later value, ${baseOf(address)}; to choose the server, use connect({ url })`,
+  );
+}
+
 /** The error omits the value, which can have a password. */
-function environmentUrl(): URL {
-  const url = variable('VARVE_URL');
+function environmentUrl(initial: string | undefined): URL {
+  const url = variable('VARVE_URL') || initial;
   if (!url)
     throw invalid(
       'url',

@@ -1,6 +1,7 @@
 /**
  * Sends group requests. All are retried, because the server recognizes those that already took effect (SPEC S2, S3).
  */
+import { jsonRequest } from './json-request.ts';
 import { decodedAnswer } from './message-object.ts';
 import type { Polling } from './polling.ts';
 import type { DeliveryTools } from './publish-delivery.ts';
@@ -25,20 +26,15 @@ export interface GroupRequest extends Pick<ClientRequest, 'method' | 'query' | '
 
 /** Treats an undecodable response as truncated and retries. */
 export async function askGroup<Result>(
-  { transport, retrying, path, deadline, ...place }: GroupPlace,
+  { retrying, path, deadline, ...place }: GroupPlace,
   { steps = [], body, signal = place.signal, ...request }: GroupRequest,
   decode: (bytes: Uint8Array) => Result,
 ): Promise<Result> {
-  const bytes = body && new TextEncoder().encode(JSON.stringify(body));
+  const attempt = jsonRequest(place, { ...request, path: path(...steps) }, body);
   const send = (limited: AbortSignal) =>
     retried(retrying, limited, async () => {
-      const response = await transport.exchange({
-        ...request,
-        path: path(...steps),
-        signal: limited,
-        ...(bytes && { headers: { 'content-type': 'application/json' }, body: bytes }),
-      });
-      return decodedAnswer('the body', () => decode(response.bytes));
+      const bytes = await attempt(limited);
+      return decodedAnswer('the body', () => decode(bytes));
     });
   return await (deadline ? deadline.limit(signal, send) : send(signal));
 }

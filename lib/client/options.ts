@@ -20,6 +20,31 @@ export function warnOnce(warn: Warn, message: string, cause = message): void {
   warn(message);
 }
 
+/** JSON turns `Infinity` and `NaN` into null, which the service takes for a default or for no limit. */
+export function warnOfNonFinite(fields: object, warn: Warn = warnOnConsole): void {
+  const paths = new Map([[fields, '']]);
+  for (const [parent, path] of paths) {
+    for (const [name, value] of Object.entries(Object(parent))) {
+      if (typeof value === 'object' && value !== null && !paths.has(value))
+        paths.set(value, `${path}${name}.`);
+      if (typeof value !== 'number' || Number.isFinite(value)) continue;
+      warnOnce(
+        warn,
+        `${path}${name} is ${value}, which is not a usable number and can act as null, the default or no limit; pass a finite number, or leave it out`,
+        `${path}${name} ${value}`.replace(/\.\d+/g, ''),
+      );
+    }
+  }
+}
+
+/** Options that are encoded as JSON apart from a request's settings. */
+const JSON_OPTIONS = new Set(['filter', 'headers', 'properties']);
+
+/** `Infinity` is meaningful for an option that the client evaluates itself, such as `attempts`. */
+export function checkNumbers(name: string, value: unknown, warn: Warn | undefined): void {
+  if (Number.isNaN(value) || JSON_OPTIONS.has(name)) warnOfNonFinite({ [name]: value }, warn);
+}
+
 /** Input that the service accepted, but that probably does not do what the caller meant (SPEC IN20). */
 export interface Warning {
   readonly code: string;
@@ -84,7 +109,10 @@ function accepting(subject: string, names: string, example?: string): Normalize 
           warn,
           `ignoring unknown ${subject} option ${JSON.stringify(key)}; valid options: ${valid}`,
         );
-      } else if (name !== key && Reflect.get(options, name) === undefined) {
+        continue;
+      }
+      checkNumbers(key, Reflect.get(options, key), warn);
+      if (name !== key && Reflect.get(options, name) === undefined) {
         result = { ...result, [name]: converted(name, Reflect.get(options, key)) };
       }
     }

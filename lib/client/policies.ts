@@ -1,6 +1,8 @@
 /** Policies, and the export and import of definitions. */
+
 import { ClientError } from './client-error.ts';
 import { declarationOf } from './declaration.ts';
+import { jsonText } from './json-request.ts';
 import { type Warning, warningsOf } from './options.ts';
 import type { DeleteOptions, Resource } from './resource.ts';
 
@@ -111,7 +113,7 @@ export class Definitions {
     document: string | object,
     { onProgress, ...options }: ImportOptions = {},
   ): Promise<ImportResult> {
-    const body = typeof document === 'string' ? document : JSON.stringify(document);
+    const body = jsonText(document, this.#resource.tools.warn);
     const send = (query: object) =>
       this.#resource.call<ImportPart>('POST', { query: { ...options, ...query }, body });
     let { progress, ...result } = await send({ partial: true }).catch((error: unknown) => {

@@ -1,8 +1,10 @@
 /** JSON requests and pagination below one API path. Results keep the API's field names. */
+
 import { ClientError } from './client-error.ts';
 import { parseText } from './group-request.ts';
+import { jsonRequest } from './json-request.ts';
 import { decodedAnswer } from './message-object.ts';
-import { apiFields, withWarnings } from './options.ts';
+import { apiFields, checkNumbers } from './options.ts';
 import type { DeliveryTools } from './publish-delivery.ts';
 import { retried } from './retry.ts';
 import { type ClientRequest, pathSegment } from './transport.ts';
@@ -55,8 +57,7 @@ export class Resource {
       try {
         const bytes = await this.#send(method, call);
         if (method === 'DELETE') return undefined;
-        const result = decodedAnswer('the body', () => (call.decode ?? parseText)(bytes));
-        return withWarnings(result, this.tools.warn);
+        return decodedAnswer('the body', () => (call.decode ?? parseText)(bytes));
       } catch (error) {
         const mayHaveApplied =
           error instanceof ClientError &&
@@ -94,6 +95,7 @@ export class Resource {
   ): Listing<Item> {
     let query = apiFields(options);
     let { limit: left = Number.POSITIVE_INFINITY } = options;
+    checkNumbers('limit', left, this.tools.warn);
     while (left > 0) {
       const page = await this.call<{ items: Item[]; has_more: boolean }>('GET', {
         query: { ...query, limit: Math.min(left, PAGE_ITEMS_MAX) },
@@ -111,18 +113,9 @@ export class Resource {
   }
 
   async #send(method: ClientRequest['method'], { query = {}, body }: Call): Promise<Uint8Array> {
-    const { bytes } = await this.tools.transport.exchange({
-      method,
-      path: this.path,
-      query: apiFields(query) as NonNullable<ClientRequest['query']>,
-      signal: this.tools.signal,
-      ...(body && {
-        headers: { 'content-type': 'application/json' },
-        body: new TextEncoder().encode(
-          typeof body === 'string' ? body : JSON.stringify(apiFields(body)),
-        ),
-      }),
-    });
-    return bytes;
+    const parameters = apiFields(query) as NonNullable<ClientRequest['query']>;
+    const fields = body && (typeof body === 'string' ? body : apiFields(body));
+    const send = jsonRequest(this.tools, { method, path: this.path, query: parameters }, fields);
+    return await send(this.tools.signal);
   }
 }

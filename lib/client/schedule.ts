@@ -1,9 +1,11 @@
 /** Named messages that are published once or repeatedly. */
+
 import { ClientError, invalid } from './client-error.ts';
 import { declarationOf, isDescription } from './declaration.ts';
 import type { DelayedTarget } from './delayed.ts';
 import type { Duration } from './duration.ts';
 import { parseWithMessage } from './exact-json.ts';
+import { jsonText } from './json-request.ts';
 import type { JsonMembers } from './message.ts';
 import { encodeLine } from './message-lines.ts';
 import type { OutgoingDelay } from './outgoing-delay.ts';
@@ -125,13 +127,14 @@ export class Schedule<Input = unknown> {
     if (isDescription('schedule', settings)) rejectChangedState(settings as ScheduleEntry);
     if (!message)
       throw invalid('message', "message is required, such as { json: { job: 'report' } }");
-    const entry = prepareMessage(message as OutgoingMessage, this.#resource.tools.warn);
+    const { warn } = this.#resource.tools;
+    const entry = prepareMessage(message as OutgoingMessage, warn);
     const line = encodeLine(entry);
-    const fields = JSON.stringify(declarationOf('schedule', settings)).slice(1, -1);
+    const fields = jsonText(declarationOf('schedule', settings), warn).slice(1, -1);
     // Joined as text, so that numbers in the headers keep their digits.
     const body = `{${fields && `${fields},`}"message":${new TextDecoder().decode(line).trim()}}`;
     if (destination?.schema)
-      await checkOutgoing(destination.schema, message as OutgoingMessage, entry.record);
+      await checkOutgoing(destination.schema, message as OutgoingMessage, entry.record, warn);
     return await this.#ifOwn(() => this.#resource.call('PUT', { body, decode: parseWithMessage }));
   }
 

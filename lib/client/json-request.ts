@@ -1,0 +1,37 @@
+/** Sends a JSON request, and reports the warnings of its body and its response. */
+import { warnOfNonFinite, withWarnings } from './options.ts';
+import type { DeliveryTools } from './publish-delivery.ts';
+import type { ClientRequest } from './transport.ts';
+
+/** Encodes `body` at once, unless it is JSON text. Each call of the result makes one attempt. */
+export function jsonRequest(
+  { transport, warn }: Pick<DeliveryTools, 'transport' | 'warn'>,
+  request: Omit<ClientRequest, 'body' | 'headers' | 'signal'>,
+  body: object | string | undefined,
+): (signal: AbortSignal) => Promise<Uint8Array> {
+  const content = body && {
+    headers: { 'content-type': 'application/json' },
+    body: new TextEncoder().encode(jsonText(body, warn)),
+  };
+  return async (signal) => {
+    const { bytes } = await transport.exchange({ ...request, ...content, signal });
+    withWarnings(parseIfWarning(bytes), warn);
+    return bytes;
+  };
+}
+
+export function jsonText(body: object | string, warn: DeliveryTools['warn']): string {
+  if (typeof body === 'string') return body;
+  warnOfNonFinite(body, warn);
+  return JSON.stringify(body);
+}
+
+/** The caller's decoder reports a malformed response. */
+function parseIfWarning(bytes: Uint8Array): unknown {
+  const text = new TextDecoder().decode(bytes);
+  try {
+    return text.includes('"warnings"') ? JSON.parse(text) : undefined;
+  } catch {
+    return undefined;
+  }
+}
