@@ -52,7 +52,7 @@ export type { Binding, Exchange, ExchangeInfo, ExchangeSettings } from './exchan
 export type { Filter } from './filter.ts';
 export type { DeadSelection, Delivery, ErrorCounts, Group, GroupInfo } from './group.ts';
 export type { GroupDescription, GroupSettings, KeyLoad } from './group-settings.ts';
-export type { LambdaHandler, WebhookOptions } from './handlers.ts';
+export type { LambdaHandler, LazyWebhookOptions, Webhook, WebhookOptions } from './handlers.ts';
 export type { Message } from './message.ts';
 export { Nack } from './nack.ts';
 export type { OutgoingMessage } from './outgoing-message.ts';
@@ -80,7 +80,7 @@ export type { GroupTrace, Trace } from './trace.ts';
 export type { Handler } from './work.ts';
 
 export interface ConnectOptions {
-  /** The base URL without `/v1`, such as `http://127.0.0.1:4600`. Default: the variable `VARVE_URL` at the first request, with a signature if it is an AWS host. */
+  /** The base URL without `/v1`, such as `http://127.0.0.1:4600`. Default: the variable `VARVE_URL` at the first request, or else at this call, with a signature if it is an AWS host. */
   readonly url?: string | undefined;
   /** A bearer token, or a function that is called at first use and again after each 401. */
   readonly token?: TokenSource | undefined;

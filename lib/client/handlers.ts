@@ -1,5 +1,7 @@
 /** Turns the function that `work` takes into a push target: a Lambda handler or a webhook (SPEC LR15, LR16). */
+
 import { invalid } from './client-error.ts';
+import { type NodeRequest, type NodeResponse, serveNode } from './node-webhook.ts';
 import { normalize, warnOnConsole } from './options.ts';
 import type { DeliveryTools } from './publish-delivery.ts';
 import { decodeEvent, type PushedCall, type PushSource } from './pushed-call.ts';
@@ -11,7 +13,13 @@ import {
 } from './pushed-work.ts';
 import { checkIncoming, requireSchema, type Schema } from './schema.ts';
 import { requireConcurrency } from './slots.ts';
-import { readWebhook, signingKeysOf, type WebhookSecret } from './webhook.ts';
+import {
+  misconfigured,
+  readWebhook,
+  signingKeysOf,
+  type WebhookRequest,
+  type WebhookSecret,
+} from './webhook.ts';
 import { failureWarner, type Handler } from './work.ts';
 
 /** Assignable to the `SQSHandler` of `@types/aws-lambda`. */
@@ -23,6 +31,27 @@ export type LambdaHandler = (
 export interface WebhookOptions extends PushHandlerOptions {
   /** The target's `whsec_…` key, or several during a rotation. A missing or empty one is an error. */
   readonly secret: WebhookSecret;
+}
+
+export interface LazyWebhookOptions extends PushHandlerOptions {
+  /** A function is called for each request, so a build does not need the key. */
+  readonly secret: WebhookSecret | (() => WebhookSecret | Promise<WebhookSecret>);
+}
+
+// The type parameter keeps a function of only a `Request` assignable. Frameworks infer from the last signature.
+export interface Webhook {
+  /** For `node:http`, Express and Fastify. It sends the response. */
+  <Given extends NodeRequest>(request: Given, response: NodeResponse): Promise<unknown>;
+  /** Send the whole response, because its body lists the failed messages. */
+  (request: Request): Promise<Response>;
+}
+
+const BODY_USED =
+  "the request's body was read before webhook(), which needs its bytes; add the route before express.json(), or turn off the route's body parser";
+const NO_SECRET = "the secret function of webhook() must return the push target's whsec_… key";
+
+function isWebRequest(request: unknown): request is Request {
+  return typeof Object(request).headers?.get === 'function';
 }
 
 type MessageSource = PushSource & Pick<DeliveryTools, 'retrying' | 'warn'>;
@@ -46,20 +75,31 @@ export class Handlers<Payload = unknown> {
       });
   }
 
+  /** Also takes a function as `secret`. */
+  webhook(handler: Handler<Payload>, options: LazyWebhookOptions): Webhook;
   /** Like {@link handler}, for a URL target. A request without a valid, recent signature gets 401. */
-  webhook(
-    handler: Handler<Payload>,
-    options: WebhookOptions,
-  ): (request: Request) => Promise<Response> {
-    const { secret, ...settings } = normalize.webhook(options, this.#source.warn);
-    const keys = signingKeysOf(secret);
+  webhook(handler: Handler<Payload>, options: WebhookOptions): Webhook;
+  webhook(handler: Handler<Payload>, options: LazyWebhookOptions): Webhook {
+    const { warn = warnOnConsole } = this.#source;
+    const { secret, ...settings } = normalize.webhook(options, warn);
+    const source = typeof secret === 'function' ? secret : signingKeysOf(secret);
     const run = this.#runner(this.validating(handler, 'webhook'), settings);
-    return async (request) => {
-      if (typeof request?.headers?.get !== 'function')
-        throw invalid('request', 'request must be a web Request; in Hono, pass c.req.raw');
+    const answer = async (request: WebhookRequest): Promise<Response> => {
+      if (request.bodyUsed) return misconfigured(BODY_USED, warn);
+      let keys: readonly Uint8Array[];
+      try {
+        keys = typeof source === 'function' ? signingKeysOf(await source()) : source;
+      } catch (error) {
+        return misconfigured(NO_SECRET, warn, error);
+      }
       const call = await readWebhook(request, keys, this.#source);
       return 'messages' in call ? Response.json(await run(call, { signal: request.signal })) : call;
     };
+    const hook = async (request: Request | NodeRequest, response?: NodeResponse) =>
+      await (isWebRequest(request)
+        ? answer(request)
+        : serveNode(request, response, { answer, warn }));
+    return hook as Webhook;
   }
 
   /** Applies the schema to each message before the handler gets it. */

@@ -117,7 +117,7 @@ function encodeBody(message: OutgoingMessage): Pick<WireRecord, 'body' | 'conten
 }
 
 /** `instanceof` fails for an array of another realm, as a Buffer is under some test runners. */
-function isBytes(value: unknown): value is Uint8Array {
+export function isBytes(value: unknown): value is Uint8Array {
   return Object.prototype.toString.call(value) === '[object Uint8Array]';
 }
 

@@ -1,12 +1,22 @@
 /** Verifies a push call to a URL, which is signed as in Standard Webhooks, and decodes it (SPEC LR16). */
+
 import { encodeUtf8 } from '../wire/bytes.ts';
 import { invalid } from './client-error.ts';
-import { parseText } from './group-request.ts';
+import { ignored, parseText } from './group-request.ts';
 import { decodeBase64 } from './message-object.ts';
+import { rejectionOf } from './nack.ts';
+import { type Warn, warnOnce } from './options.ts';
 import { decodeEvent, decodeRaw, type PushedCall, type PushSource } from './pushed-call.ts';
 
 export type WebhookSecret = string | undefined | readonly (string | undefined)[];
 
+export type WebhookRequest = Pick<
+  Request,
+  'headers' | 'signal' | 'body' | 'bodyUsed' | 'arrayBuffer'
+>;
+
+/** Just above the largest push call, of 5 MB. */
+const BODY_BYTES_MAX = 5 * 1024 * 1024;
 const SECRET = /^whsec_((?:[A-Za-z\d+/]{4})+(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?)$/;
 const AGE_SECONDS_MAX = 300;
 /** The default of the older servers, which do not state the timeout. */
@@ -32,7 +42,7 @@ export function signingKeysOf(secret: WebhookSecret): readonly Uint8Array[] {
 
 /** Returns the call, or the response that refuses the request. */
 export async function readWebhook(
-  request: Request,
+  request: WebhookRequest,
   keys: readonly Uint8Array[],
   source: PushSource,
 ): Promise<PushedCall | Response> {
@@ -45,12 +55,18 @@ export async function readWebhook(
   // biome-ignore lint/style/noRestrictedGlobals: a signature's age needs the wall clock.
   if (Math.abs(Date.now() / 1_000 - Number(timestamp)) > AGE_SECONDS_MAX)
     return refusal(401, "webhook-timestamp is more than 5 minutes off; check the receiver's clock");
-  const body = new Uint8Array(await request.arrayBuffer());
+  const given = headers.get('webhook-signature')?.split(' ');
+  if (!given) return refusal(401, 'webhook-signature is missing; pass on all headers of the call');
+  const body = await boundedBody(request);
+  if (!body)
+    return refusal(413, `the body exceeds ${BODY_BYTES_MAX} bytes, which no push call does`);
   const signed = await new Blob([encodeUtf8(`${id}.${timestamp}.`).slice(), body]).arrayBuffer();
   const expected = await Promise.all(keys.map((key) => signatureOf(signed, key)));
-  const given = headers.get('webhook-signature')?.split(' ') ?? [];
   if (!expected.some((own) => given.some((other) => isSameText(own, other))))
-    return refusal(401, "webhook-signature does not match; give webhook() the target's secret");
+    return refusal(
+      401,
+      "webhook-signature does not match; give webhook() the target's secret, and the body's original bytes, which parsing changes",
+    );
   try {
     if (isRaw) return decodeRaw({ id, headers, body }, source);
     const call = decodeEvent(parseText(body), source, body);
@@ -58,6 +74,32 @@ export async function readWebhook(
   } catch (error) {
     return refusal(400, `the push call is malformed: ${Object(error).message}`);
   }
+}
+
+/** Undefined as soon as the body is too large. */
+async function boundedBody(request: WebhookRequest): Promise<Uint8Array<ArrayBuffer> | undefined> {
+  if (Number(request.headers.get('content-length')) > BODY_BYTES_MAX) return undefined;
+  // The body of a polyfilled `Request` may not be a web stream.
+  const reader = request.body?.getReader?.();
+  if (!reader) return new Uint8Array(await request.arrayBuffer());
+  const chunks: Uint8Array<ArrayBuffer>[] = [];
+  let bytes = 0;
+  for (let step = await reader.read(); !step.done; step = await reader.read()) {
+    bytes += step.value.length;
+    if (bytes > BODY_BYTES_MAX) {
+      reader.cancel().catch(ignored);
+      return undefined;
+    }
+    chunks.push(step.value);
+  }
+  return new Uint8Array(await new Blob(chunks).arrayBuffer());
+}
+
+/** For a mistake in the receiver's set-up. After a 503, messages wait and use no attempt. */
+export function misconfigured(text: string, warn: Warn, cause?: unknown): Response {
+  const detail = cause === undefined ? '' : `: ${rejectionOf(cause).reason}`;
+  warnOnce(warn, `${text}${detail}`, text);
+  return refusal(503, text);
 }
 
 function refusal(status: number, text: string): Response {

@@ -1,4 +1,7 @@
 /** `tsc` checks this file, so a wrong type fails `npm run check:static`. */
+import { createServer } from 'node:http';
+import fastify from 'fastify';
+import { Hono } from 'hono';
 import { expect, expectTypeOf, test, vi } from 'vitest';
 import * as z from 'zod';
 import {
@@ -201,4 +204,19 @@ test('LR12: connect() takes its URL from VARVE_URL', async () => {
 
   expect(fetch.mock.calls[0]?.[0]).toBe('http://127.0.0.1:1/stage/v1/whoami');
   expect(() => connect()).not.toThrow();
+});
+
+test('LR16: a webhook has the type of each framework’s handler', () => {
+  const hook = connect()
+    .queue('q')
+    .webhook(() => {}, { secret: () => undefined });
+
+  createServer(hook);
+  fastify().post('/', hook);
+  new Hono().post('/', (c) => hook(c.req.raw)).mount('/hook', hook);
+  expectTypeOf<Parameters<typeof hook>>().toEqualTypeOf<[Request]>();
+  expectTypeOf(hook).toExtend<
+    (request: Request, env: object, context: object) => Promise<Response>
+  >();
+  expectTypeOf((request: Request) => hook(request)).toExtend<typeof hook>();
 });
