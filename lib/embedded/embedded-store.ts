@@ -228,12 +228,13 @@ function assemble(
     telemetry?.error('messages_lost', { error });
   };
   const reader = new LogReader(reading, packing && { ...packing, lost }, latest);
+  const keys = new IdempotencyKeyTable(reading);
   const pushTable = new PushTable(reading);
   const closing = new AbortController();
   const maintenance = createMaintenance(
     {
       due: new DueSegments(reading),
-      keys: new IdempotencyKeyTable(reading),
+      keys,
       writer,
       clock,
       telemetry,
@@ -264,6 +265,7 @@ function assemble(
       delayed: new DelayedTable(reading),
       groups: new GroupTable(reading),
       holders: new GroupHolders(reading),
+      keys,
       pushTable,
       wakeUps: new WakeUps(pushTable, clock),
       releaseFailed: (error) => telemetry?.error('release_failed', { error }),

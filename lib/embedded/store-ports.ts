@@ -20,6 +20,7 @@ import type { ExchangeReader } from './exchanges/exchange-reader.ts';
 import type { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { createGroups } from './groups/groups.ts';
 import type { MqttTable } from './mqtt/mqtt-table.ts';
+import type { IdempotencyKeyTable } from './publish/idempotency-key-table.ts';
 import { createPush, type PushDependencies } from './push/embedded-push.ts';
 import type { ScheduleTable } from './schedules/schedule-table.ts';
 import { Guard } from './shared/guard.ts';
@@ -33,6 +34,7 @@ export interface StorePortsDependencies extends PushDependencies {
   readonly reader: LogReader;
   readonly exchanges: ExchangeReader;
   readonly superStreams: SuperStreamTable;
+  readonly keys: IdempotencyKeyTable;
   readonly delayed: DelayedTable;
   readonly schedules: ScheduleTable;
   readonly groups: GroupTable;
@@ -156,6 +158,8 @@ function logOf(dependencies: StorePortsDependencies, guard: Guard, sync: SharedS
     segments: (query) => guard.read(() => reader.segments(query)),
     publisher: (streamId, name) => guard.read(() => reader.publisher(streamId, name)),
     listPublishers: (streamId, query) => guard.read(() => reader.listPublishers(streamId, query)),
+    findKeys: (stream, keys) => guard.read(() => dependencies.keys.find(stream, keys)),
+    mayHaveKeys: (stream, nowMs) => guard.read(() => dependencies.keys.hasLive(stream, nowMs)),
   };
 }
 

@@ -10,6 +10,7 @@ import type { ExchangeDestination } from '../core/exchanges/route.ts';
 import type { MessageFilter } from '../core/filter/filter.ts';
 import type { AppendCommand } from '../core/log/append.ts';
 import type { CommitOutcome } from '../core/log/commit-batch.ts';
+import type { RecordedKey } from '../core/log/idempotency.ts';
 import type { Offset, PublisherName, StreamId, StreamName } from '../core/log/ids.ts';
 import type { PublisherRecord } from '../core/log/publisher.ts';
 import type { StreamState } from '../core/log/stream-state.ts';
@@ -203,6 +204,12 @@ export interface LogStore extends TailWrites {
   /** Returns undefined if the stream is gone or the publisher is unknown. */
   publisher(streamId: StreamId, name: PublisherName): Promise<PublisherRecord | undefined>;
   listPublishers(streamId: StreamId, query: ListQuery): Promise<readonly PublisherEntry[]>;
+
+  /** The records of these idempotency keys, which may have expired. Empty if the stream is gone. */
+  findKeys(stream: StreamName, keys: readonly string[]): Promise<readonly RecordedKey[]>;
+
+  /** False only if the stream remembers no idempotency key at `nowMs`. */
+  mayHaveKeys(stream: StreamName, nowMs: number): Promise<boolean>;
 
   /**
    * Applies retention at `nowMs` (SPEC T1-T8, core's `planRetention`). A commit that opens a segment also does so

@@ -24,6 +24,8 @@ export interface DelayedQuery {
   readonly target?: DelayTarget;
   /** Exclusive lower bound on the id. Empty for the first page. */
   readonly startAfter: string;
+  /** Exclusive upper bound: a prefix of an id, above `startAfter`. */
+  readonly before?: string | undefined;
   readonly limit: number;
 }
 

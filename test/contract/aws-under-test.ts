@@ -59,6 +59,8 @@ const READS = new Set([
   'segments',
   'publisher',
   'listPublishers',
+  'findKeys',
+  'mayHaveKeys',
   'bindings',
   'routes',
   'load',

@@ -62,6 +62,11 @@ export function createReferenceStore(): StoreUnderTest {
   const { exchanges, records } = createReferenceExchanges((id) => byId(id) !== undefined, page);
   /** Unlisted streams that accept the messages of delayed exchanges. */
   const places = new Map<string, Stream>();
+  const keysIn = (name: string) =>
+    [...((streams.get(name) ?? places.get(name))?.keys ?? [])].map(([key, expiresMs]) => ({
+      key,
+      expiresMs,
+    }));
   const append = (one: Append): CommitOutcome => {
     const outcome = commitOne({ streams: one.heldFor ? placesOf(one) : streams, records }, one);
     timers.hold(one, outcome);
@@ -150,6 +155,8 @@ export function createReferenceStore(): StoreUnderTest {
         return segments.slice(0, limit);
       },
       publisher: async (streamId, name) => byId(streamId)?.publishers.get(name),
+      findKeys: async (name, keys) => keysIn(name).filter(({ key }) => keys.includes(key)),
+      mayHaveKeys: async (name, nowMs) => keysIn(name).some(({ expiresMs }) => nowMs < expiresMs),
       listPublishers: async (streamId, query) => {
         const entries = [...(byId(streamId)?.publishers ?? [])];
         return page(

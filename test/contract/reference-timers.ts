@@ -40,9 +40,9 @@ export function createReferenceTimers({ isThere, append }: ReferenceTimersParts)
       }
     },
     load: async (id) => living().find((one) => one.id === id),
-    list: async ({ target, startAfter, limit }) =>
+    list: async ({ target, startAfter, before = 'g', limit }) =>
       living(target)
-        .filter(({ id }) => id > startAfter)
+        .filter(({ id }) => id > startAfter && id < before)
         .slice(0, limit)
         .map(({ id, target: of, heldMs, bytes }) => ({ id, target: of, heldMs, bytes })),
     count: async (target) => living(target).length,

@@ -54,6 +54,8 @@ export function createFaultyStore(log: LogStore): FaultyStore {
       usage: (streamId) => call('usage', () => log.usage(streamId)),
       segments: (query) => call('segments', () => log.segments(query)),
       publisher: (streamId, name) => call('publisher', () => log.publisher(streamId, name)),
+      findKeys: (stream, keys) => call('findKeys', () => log.findKeys(stream, keys)),
+      mayHaveKeys: (stream, nowMs) => call('mayHaveKeys', () => log.mayHaveKeys(stream, nowMs)),
       listPublishers: (streamId, query) =>
         call('listPublishers', () => log.listPublishers(streamId, query)),
       trim: (streamId, before) => call('trim', () => log.trim(streamId, before)),

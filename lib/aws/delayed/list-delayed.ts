@@ -41,21 +41,21 @@ export async function hasTarget(table: Table, { target }: DelayedMessage): Promi
 /** In release order. */
 export async function listDelayed(
   table: Table,
-  { target, startAfter, limit }: DelayedQuery,
+  { target, startAfter, before = BEYOND_IDS, limit }: DelayedQuery,
 ): Promise<readonly DelayedMessage[]> {
   const found: DelayedMessage[] = [];
   let after = startAfter;
   while (found.length < limit) {
-    const page = await nextPage(table, { target, startAfter: after, limit });
+    const page = await nextPage(table, { target, startAfter: after, before, limit });
     found.push(...(await withLiveTargets(table, page.messages)));
     if (page.end === undefined) break;
     after = page.end;
   }
   for (const bulk of await liveBulks(table, target)) {
-    if (bulk.last <= startAfter || bulk.head > (found[limit - 1]?.id ?? BEYOND_IDS)) continue;
+    if (bulk.last <= startAfter || bulk.head > (found[limit - 1]?.id ?? before)) continue;
     const later = (await pendingTimers(table, bulk))
       .map(({ message }) => message)
-      .filter(({ id }) => id > startAfter);
+      .filter(({ id }) => id > startAfter && id < before);
     found.push(...later.slice(0, limit));
     found.sort((a, b) => (a.id < b.id ? -1 : 1)).splice(limit);
   }
@@ -96,11 +96,9 @@ interface PageQuery extends Omit<DelayedQuery, 'target'> {
 }
 
 /** Merges the shards up to the highest id that all of them have reached. */
-async function nextPage(table: Table, { target, startAfter, limit }: PageQuery): Promise<Page> {
+async function nextPage(table: Table, { target, ...range }: PageQuery): Promise<Page> {
   const shards = target === undefined ? SHARDS : [timerShard(target.id)];
-  const parts = await Promise.all(
-    shards.map((shard) => readShard(table, shard, { startAfter, limit })),
-  );
+  const parts = await Promise.all(shards.map((shard) => readShard(table, shard, range)));
   const ends = parts.flatMap(({ end }) => end ?? []).sort();
   const [end] = ends;
   const messages = parts
@@ -114,7 +112,7 @@ async function nextPage(table: Table, { target, startAfter, limit }: PageQuery):
 async function readShard(
   table: Table,
   shard: number,
-  { startAfter, limit }: Pick<DelayedQuery, 'startAfter' | 'limit'>,
+  { startAfter, before = BEYOND_IDS, limit }: Omit<DelayedQuery, 'target'>,
 ): Promise<Page> {
   const items: Item[] = [];
   let page: string | undefined;
@@ -122,7 +120,7 @@ async function readShard(
     const found: QueryPage = await table.query({
       k: timerPartition(shard),
       from: startAfter > FIRST_ID ? startAfter : FIRST_ID,
-      to: BEYOND_IDS,
+      to: before,
       // One extra, because the range includes `startAfter`.
       limit: limit + 1 - items.length,
       ...(page !== undefined && { page }),

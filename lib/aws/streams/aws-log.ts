@@ -1,4 +1,5 @@
 /** The LogStore port on S3 and DynamoDB. */
+
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { Append, LogStore } from '../../ports/log-store.ts';
@@ -10,6 +11,7 @@ import { findTime } from '../read/find-time.ts';
 import { measureRange } from '../read/measure-range.ts';
 import { readBlocks, readChunks, scanChunks } from '../read/read-chunks.ts';
 import { retainStream } from '../segments/retain-stream.ts';
+import { findKeys, mayHaveKeys } from '../values/find-keys.ts';
 import { createTailWrites } from './change-tail.ts';
 import { streamStateOf } from './stream-loader.ts';
 import { listSegments, streamUsage } from './stream-usage.ts';
@@ -39,6 +41,8 @@ export function createAwsLog(context: AwsContext): LogStore {
     segments: (query) => listSegments(context, query),
     publisher: (streamId, name) => findPublisher(context, streamId, name),
     listPublishers: (streamId, query) => listPublishers(context, streamId, query),
+    findKeys: (name, keys) => findKeys(context, name, keys),
+    mayHaveKeys: (name, nowMs) => mayHaveKeys(context, name, nowMs),
     async retain(streamId, nowMs) {
       const stream = await context.streams.loadById(streamId);
       const retained = stream && (await retainStream(context, stream, { nowMs }));

@@ -46,6 +46,10 @@ export function DestinationActions({
           This permanently drops{' '}
           {kind === 'queue' ? 'its waiting messages' : 'all of its messages, read or not'}.
         </p>
+        <p>
+          Idempotency keys remain until their window ends. To publish a purged message again, change
+          its key.
+        </p>
       </Action>
       <Delete name={name} resource={destination} next={href([])}>
         This permanently deletes the {kind}, its messages and the progress of its readers.

@@ -41,6 +41,11 @@ export function delayedIdAfter(nowMs: number): string {
     .padStart(DUE_DIGITS, '0');
 }
 
+/** How the ids start that were generated at `createdMs` for this due time. */
+export function delayedIdPrefix(dueMs: number, createdMs: number): string {
+  return [dueMs, createdMs].map((ms) => ms.toString(16).padStart(DUE_DIGITS, '0')).join('');
+}
+
 /** The first digit after the two times, which is 0 or 1 in a generated id. */
 const MARK_DIGIT = 24;
 

@@ -19,7 +19,12 @@ export interface MessageKey {
 
 /** One key for the whole request, or the keys of some messages, sorted by index. Both kinds match each other. */
 export type Idempotency =
-  | { readonly kind: 'request'; readonly key: string }
+  | {
+      readonly kind: 'request';
+      readonly key: string;
+      /** A new key is recorded together with its {@link wholeBatchKey}. */
+      readonly isWholeBatch?: true;
+    }
   | { readonly kind: 'messages'; readonly keys: readonly MessageKey[] };
 
 export interface RecordedKey {
@@ -36,14 +41,34 @@ export const NO_KEYS: KeyRecords = { expiryOf: () => undefined };
 
 export function keysOf(idempotency: Idempotency | undefined): readonly string[] {
   if (idempotency === undefined) return [];
-  return idempotency.kind === 'request'
-    ? [idempotency.key]
-    : idempotency.keys.map(({ key }) => key);
+  if (idempotency.kind === 'messages') return idempotency.keys.map(({ key }) => key);
+  const { key, isWholeBatch } = idempotency;
+  return isWholeBatch ? [key, wholeBatchKey(key)] : [key];
+}
+
+/** Records that a delayed exchange took every message of the request with this key. It is too long to be a user's key. */
+export function wholeBatchKey(key: string): string {
+  return '*'.repeat(IDEMPOTENCY_KEY_BYTES_MAX) + key;
+}
+
+export function recordedAmong(
+  records: KeyRecords,
+  keys: readonly string[],
+): readonly RecordedKey[] {
+  return keys.flatMap((key) => {
+    const expiresMs = records.expiryOf(key);
+    return expiresMs === undefined ? [] : [{ key, expiresMs }];
+  });
+}
+
+/** The key that protects the message: its own, or that of its request. */
+export function keyAt(idempotency: Idempotency | undefined, index: number): string | undefined {
+  if (idempotency?.kind !== 'messages') return idempotency?.key;
+  return idempotency.keys.find((one) => one.index === index)?.key;
 }
 
 export function hasKey(idempotency: Idempotency | undefined, index: number): boolean {
-  if (idempotency?.kind !== 'messages') return idempotency !== undefined;
-  return idempotency.keys.some((one) => one.index === index);
+  return keyAt(idempotency, index) !== undefined;
 }
 
 /** The number of messages that a key protects, in a request of `count`. */
@@ -98,6 +123,8 @@ export function checkKeys(
     idempotency.kind === 'request'
       ? Array.from({ length: isRepeat(idempotency.key) ? count - from : 0 }, (_, at) => from + at)
       : idempotency.keys.flatMap(({ index, key }) => (index >= from && isRepeat(key) ? index : []));
+  if (idempotency.kind === 'request' && idempotency.isWholeBatch && repeats.length === 0)
+    ledger.record([{ key: wholeBatchKey(idempotency.key), expiresMs: nowMs + windowMs }]);
   return { repeats, recorded: ledger.recorded };
 }
 

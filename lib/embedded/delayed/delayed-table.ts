@@ -34,6 +34,9 @@ const TARGETS = `LEFT JOIN stream ON stream.no = held.place
 const COLUMNS = `held.id, held_ms, held.bytes, stream.name AS stream_name, stream.id AS stream_id,
   exchange.name AS exchange_name`;
 
+/** One byte longer than the highest id. */
+const BEYOND_IDS = Buffer.alloc(23, 0xff);
+
 export class DelayedTable {
   readonly #due: StatementSync;
   readonly #one: StatementSync;
@@ -45,7 +48,7 @@ export class DelayedTable {
 
   constructor(database: DatabaseSync) {
     const whole = `SELECT ${COLUMNS}, json_checked, record, sent_through FROM held ${TARGETS}`;
-    const page = `SELECT ${COLUMNS} FROM held ${TARGETS} WHERE stream.no IS NOT NULL AND held.id > :after`;
+    const page = `SELECT ${COLUMNS} FROM held ${TARGETS} WHERE stream.no IS NOT NULL AND held.id > :after AND held.id < :before`;
     const order = 'ORDER BY held.id LIMIT :limit';
     this.#due = database.prepare(`${whole} WHERE held.id < :before ${order}`);
     this.#one = database.prepare(`${whole} WHERE stream.no IS NOT NULL AND held.id = ?`);
@@ -84,8 +87,12 @@ export class DelayedTable {
     return target && { ...due, target };
   }
 
-  list({ target, startAfter, limit }: DelayedQuery): readonly DelayedMessage[] {
-    const range = { after: Buffer.from(startAfter, 'hex'), limit };
+  list({ target, startAfter, before, limit }: DelayedQuery): readonly DelayedMessage[] {
+    const range = {
+      after: Buffer.from(startAfter, 'hex'),
+      before: before === undefined ? BEYOND_IDS : Buffer.from(before, 'hex'),
+      limit,
+    };
     const rows =
       target === undefined ? this.#page.all(range) : this.#pageOf.all({ ...range, id: target.id });
     return rows.flatMap((row) => {

@@ -1,6 +1,8 @@
 /** The table of idempotency keys, as hashes with their expiry (SPEC M9). Nothing is cached outside SQLite. */
+
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import type { KeyRecords, RecordedKey } from '../../core/log/idempotency.ts';
+import { type KeyRecords, type RecordedKey, recordedAmong } from '../../core/log/idempotency.ts';
+import type { StreamName } from '../../core/log/ids.ts';
 import { integerOf } from '../sqlite/row-values.ts';
 import { hashValue } from './recorded-value-table.ts';
 
@@ -9,6 +11,8 @@ const STEP_KEYS_MAX = 512;
 
 export class IdempotencyKeyTable {
   readonly #find: StatementSync;
+  readonly #stream: StatementSync;
+  readonly #firstLive: StatementSync;
   readonly #put: StatementSync;
   readonly #firstExpired: StatementSync;
   readonly #deleteExpired: StatementSync;
@@ -22,6 +26,11 @@ export class IdempotencyKeyTable {
       );
     this.#find = database.prepare(
       'SELECT expires_ms FROM idempotency_key WHERE stream = ? AND key = ?',
+    );
+    this.#stream = database.prepare('SELECT no FROM stream WHERE name = ?');
+    this.#firstLive = database.prepare(
+      `SELECT 1 FROM idempotency_key
+       WHERE stream = (SELECT no FROM stream WHERE name = ?) AND expires_ms > ? LIMIT 1`,
     );
     this.#put = database.prepare('INSERT OR REPLACE INTO idempotency_key VALUES (?, ?, ?)');
     this.#firstExpired = database.prepare(
@@ -39,6 +48,15 @@ export class IdempotencyKeyTable {
         return row && integerOf(row, 'expires_ms');
       },
     };
+  }
+
+  find(stream: StreamName, keys: readonly string[]): readonly RecordedKey[] {
+    const row = this.#stream.get(stream);
+    return row === undefined ? [] : recordedAmong(this.recordsOf(integerOf(row, 'no')), keys);
+  }
+
+  hasLive(stream: StreamName, nowMs: number): boolean {
+    return this.#firstLive.get(stream, nowMs) !== undefined;
   }
 
   record(no: number, keys: readonly RecordedKey[]): void {

@@ -77,3 +77,12 @@ export const delayedList = lazy(() =>
     count: z.int().min(0).optional().describe('The total, if `count=true`.'),
   }),
 );
+
+export function alreadyHeldField() {
+  return z
+    .array(delayedReceipt())
+    .optional()
+    .describe(
+      'For delayed duplicates by idempotency key, the first messages that still wait. Absent if none is found.',
+    );
+}

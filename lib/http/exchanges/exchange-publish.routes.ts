@@ -6,13 +6,13 @@ import { hasKey, type Idempotency } from '../../core/log/idempotency.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import { publicKind } from '../../core/queues/queue.ts';
 import { isDiskFailure, isDiskFull, StoreError } from '../../ports/store-error.ts';
+import type { DelayedReceipt } from '../../services/delayed/already-held.ts';
 import type {
   ExchangeResult,
   RoutedOutcome,
 } from '../../services/exchanges/publish-to-exchange.ts';
 import { publishToExchange } from '../../services/exchanges/publish-to-exchange.ts';
 import type { BuiltBatch } from '../../services/publish/batch-builder.ts';
-import type { DelayedReceipt } from '../../services/publish/publish-messages.ts';
 import { mentions } from '../../services/shared/record-headers.ts';
 import type { SideEffects } from '../../wire/error-codes.ts';
 import { parsePublish } from '../body/parse-publish.ts';
@@ -25,11 +25,12 @@ import {
   rejectStreamOptions,
 } from '../body/publish-options.ts';
 import { readBody } from '../body/read-body.ts';
-import { keyHeaderOf, requestIdempotency } from '../body/request-idempotency.ts';
+import { checkUnusedKey, keyHeaderOf, requestIdempotency } from '../body/request-idempotency.ts';
 import { EXCHANGE_ERRORS } from '../openapi/operation.ts';
 import {
   PUBLISH_BODY,
   PUBLISH_HEADERS,
+  serializeAlreadyHeld,
   serializePublish,
   serializeReceipts,
   warnDelayedDuplicate,
@@ -129,6 +130,7 @@ export async function takeRoutedPublish<Result>(
     const publisher = publisherClaim(options, built);
     const header = keyHeaderOf(request.raw.headers);
     const idempotency = requestIdempotency(built, header, query.idempotency_key);
+    if (!idempotency) checkUnusedKey(request.raw.headers, request.warnings);
     const { batch, delayed } = built;
     const routed = {
       batch,
@@ -152,6 +154,9 @@ export function serializeExchangePublish(result: ExchangeResult) {
     ...(deduplicated.length > 0 && { deduplicated }),
     ...(repeat && { repeat }),
     held: serializeReceipts(destinations.flatMap(heldBy)),
+    ...serializeAlreadyHeld(
+      destinations.flatMap(({ outcome }) => ('published' in outcome ? outcome.published : [])),
+    ),
   };
 }
 
@@ -169,7 +174,12 @@ function serializeOutcome({ destination, outcome }: RoutedOutcome) {
   const own = kind === 'stream' ? { stream_id: id } : { exchange_id: id };
   if ('published' in outcome) {
     const { published } = outcome;
-    const { held: _, stream_id: _id, ...fields } = serializePublish(published);
+    const {
+      held: _,
+      already_held: _first,
+      stream_id: _id,
+      ...fields
+    } = serializePublish(published);
     // The offsets of an exchange's delay buffer are internal.
     const reported = kind === 'stream' ? fields : { stored: 0, duplicates: published.duplicates };
     return { ...named, outcome: outcome.kind, ...reported, ...own };

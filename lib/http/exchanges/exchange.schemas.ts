@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { ROUTING_KEY_BYTES_MAX, WEIGHT_MAX } from '../../core/exchanges/binding.ts';
 import { STANDARD_EXCHANGES } from '../../core/exchanges/exchange.ts';
 import { ARGUMENT_FIELDS, EXCHANGE_FIELDS } from '../../core/exchanges/parse-exchange.ts';
-import { delayedReceipt } from '../delayed/delayed.schemas.ts';
+import { alreadyHeldField, delayedReceipt } from '../delayed/delayed.schemas.ts';
 import { lazy, verbatim } from '../schemas/lazy.ts';
 import {
   EXCHANGE_NAME_FORM,
@@ -186,6 +186,7 @@ export const exchangeResult = lazy(() =>
         .describe('Indexes of the messages that the exchange deduplicated by header value.'),
       repeat: retryAdviceField('if a destination was rejected or failed'),
       held: z.array(delayedReceipt()).describe('The delayed messages.'),
+      already_held: alreadyHeldField(),
       warnings: warningList(),
     })
     .meta({ id: 'ExchangeAnswer' }),

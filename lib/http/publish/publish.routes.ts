@@ -9,7 +9,7 @@ import { parsePublish } from '../body/parse-publish.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
 import { mergeOptions, publishQuerySchema, publishRequest } from '../body/publish-options.ts';
 import { readBody } from '../body/read-body.ts';
-import { keyHeaderOf, requestIdempotency } from '../body/request-idempotency.ts';
+import { checkUnusedKey, keyHeaderOf, requestIdempotency } from '../body/request-idempotency.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { lazy } from '../schemas/lazy.ts';
@@ -67,6 +67,7 @@ export const publishRoute = defineRoute({
       });
       const header = keyHeaderOf(request.raw.headers);
       const idempotency = requestIdempotency(built, header, query.idempotency_key);
+      if (!idempotency) checkUnusedKey(request.raw.headers, request.warnings);
       const publish = publishRequest(
         { stream, create, idempotency },
         built,

@@ -8,12 +8,13 @@ import {
   evictionAdvice,
 } from '../../core/log/deduplication-warnings.ts';
 import { MESSAGES_PER_REQUEST_MAX } from '../../core/log/limits.ts';
+import type { DelayedReceipt } from '../../services/delayed/already-held.ts';
 import type { BuiltBatch } from '../../services/publish/batch-builder.ts';
-import type { DelayedReceipt, PublishResult } from '../../services/publish/publish-messages.ts';
+import type { PublishResult } from '../../services/publish/publish-messages.ts';
 import { MESSAGES_TYPE } from '../../wire/frame.ts';
 import { PUBLISH_OPTIONS } from '../body/publish-options.ts';
 import { IDEMPOTENCY_HEADER } from '../body/request-idempotency.ts';
-import { delayedReceipt } from '../delayed/delayed.schemas.ts';
+import { alreadyHeldField, delayedReceipt } from '../delayed/delayed.schemas.ts';
 import type { RequestHeader } from '../openapi/operation.ts';
 import { cloudEvent } from '../schemas/cloud-event.ts';
 import { lazy } from '../schemas/lazy.ts';
@@ -81,6 +82,7 @@ export const publishResult = lazy(() =>
         ),
       timestamp: timeValue('Timestamp of the messages').nullable(),
       held: z.array(delayedReceipt()).describe('The delayed messages.'),
+      already_held: alreadyHeldField(),
       stream_id: streamIdValue('Changes if the stream is recreated.'),
       warnings: warningList(),
     })
@@ -128,6 +130,12 @@ export const PUBLISH_BODY: BodyDefinition<void> = {
 interface Outcome {
   readonly kind?: string;
   readonly published?: PublishResult;
+}
+
+/** Not part of `held`, because clients check that `stored`, `duplicates` and `held` add up to the request. */
+export function serializeAlreadyHeld(results: readonly PublishResult[]) {
+  const receipts = results.flatMap(({ alreadyHeld = [] }) => alreadyHeld);
+  return receipts.length === 0 ? undefined : { already_held: serializeReceipts(receipts) };
 }
 
 export function serializeReceipts(held: readonly DelayedReceipt[]) {
@@ -193,6 +201,7 @@ export function serializePublish(result: PublishResult) {
     deduplicated: byValue.length > 0 ? byValue : undefined,
     timestamp: timestampMs,
     held: serializeReceipts(held),
+    ...(result.alreadyHeld && serializeAlreadyHeld([result])),
     stream_id: streamId,
   };
 }

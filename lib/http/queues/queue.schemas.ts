@@ -134,7 +134,9 @@ export const getResult = lazy(() =>
   z.object({ messages: z.array(queueMessage()), depth: depth() }),
 );
 
-export const purgeResult = lazy(() => z.object({ purged: count('Number of messages discarded.') }));
+export const purgeResult = lazy(() =>
+  z.object({ purged: count('Number of messages discarded.'), warnings: warningList() }),
+);
 
 export const discardRequest = lazy(() =>
   z.strictObject({

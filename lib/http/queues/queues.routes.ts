@@ -13,6 +13,7 @@ import { listReadableQueues } from '../../services/access/readable-lists.ts';
 import { checkRoutes } from '../../services/dead-letters/check-routes.ts';
 import { redriveQueue } from '../../services/dead-letters/redrive-queue.ts';
 import { countDeadLetters } from '../../services/groups/count-errors.ts';
+import { mayHaveKeys } from '../../services/publish/check-idempotency.ts';
 import {
   extendInQueue,
   leaveQueue,
@@ -376,12 +377,13 @@ export const queueRoutes: readonly Route[] = [
     tag,
     summary: 'Purge a queue',
     description:
-      'Discards the waiting messages without dead-lettering them. Unacknowledged and delayed messages stay. `configure` allows it too.',
+      'Discards the waiting messages without dead-lettering them. Unacknowledged and delayed messages stay, as do idempotency keys. `configure` allows it too.',
     response: json('The number of messages discarded.', purgeResult),
     errors,
-    handle: async ({ components, params }) => ({
-      purged: await purgeQueue(components, params.queue),
-    }),
+    async handle({ components, params, request }) {
+      if (await mayHaveKeys(components, params.queue)) request.warnings.addRemainingKeys();
+      return { purged: await purgeQueue(components, params.queue) };
+    },
   }),
 ];
 

@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { LIST_LIMIT_DEFAULT } from '../../core/log/limits.ts';
+import { mayHaveKeys } from '../../services/publish/check-idempotency.ts';
 import { listSegments } from '../../services/segments/list-segments.ts';
 import { purgeStream, trimStream } from '../../services/segments/trim-stream.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
@@ -11,6 +12,7 @@ import { EMPTY_BODY, jsonBody } from '../shared/control-body.ts';
 import { limitField } from '../shared/lists.ts';
 import type { Route } from '../shared/route.ts';
 import { defineRoute, json } from '../shared/route.ts';
+import { warningList } from '../shared/warnings.ts';
 import { segment, serializeSegment } from './segment.schemas.ts';
 
 const PATH = '/v1/streams/:stream';
@@ -80,12 +82,19 @@ export const retentionRoutes: readonly Route[] = [
     permission: 'configure',
     tag: 'Retention',
     summary: 'Purge a stream',
-    description: 'Drops all messages. Offsets are not reset. Takes no body.',
+    description:
+      'Drops all messages. Offsets are not reset, and idempotency keys stay. Takes no body.',
     body: EMPTY_BODY,
     response: json('The stream is empty.', () =>
-      z.object({ purged: z.int().min(0).describe('Number of messages dropped.') }),
+      z.object({
+        purged: z.int().min(0).describe('Number of messages dropped.'),
+        warnings: warningList(),
+      }),
     ),
     errors: STREAM_ERRORS,
-    handle: ({ components, params }) => purgeStream(components, params.stream),
+    async handle({ components, params, request }) {
+      if (await mayHaveKeys(components, params.stream)) request.warnings.addRemainingKeys();
+      return await purgeStream(components, params.stream);
+    },
   }),
 ];

@@ -99,17 +99,33 @@ export class Warnings {
     if (message) this.add('policy_never_applies', `${path}apply_to`, message);
   }
 
+  /** For a purge of a stream or queue that may remember idempotency keys (SPEC M9). */
+  addRemainingKeys(): void {
+    this.add(
+      'idempotency_keys_remain',
+      'idempotency_key',
+      'a purge keeps idempotency keys until their idempotency_window ends, so a message with such a key is still a duplicate; to publish it again, change its key, such as from 1042 to v2-1042',
+    );
+  }
+
   addDeadEnds(deadEnds: readonly DeadEndWarning[]): void {
     for (const { field, message } of deadEnds) this.add(DEAD_END_CODE, field, message);
   }
 
   /** Also checks a policy's `definition`. */
   checkSettings(settings: unknown, path = ''): void {
-    const { max_age: own, backoff, definition, deduplication } = Object(settings);
+    const {
+      max_age: own,
+      backoff,
+      definition,
+      deduplication,
+      idempotency_window,
+    } = Object(settings);
     checkCacheSize(deduplication, `${path}deduplication`, this);
     this.#checkBackOff(`${path}backoff`, backoff);
     this.#checkBackOff(`${path}definition.backoff`, definition?.backoff);
     this.#checkAge(`${path}max_age`, own);
+    this.#checkAge(`${path}idempotency_window`, idempotency_window);
     for (const key of ['max-age', 'max_age'])
       this.#checkAge(`${path}definition.${key}`, definition?.[key]);
   }
@@ -127,7 +143,7 @@ export class Warnings {
     );
   }
 
-  /** Seconds sent as milliseconds would delete data a thousand times too early. */
+  /** Seconds sent as milliseconds would delete data or forget keys a thousand times too early. */
   #checkAge(field: string, value: unknown): void {
     if (typeof value !== 'number' || !Number.isInteger(value) || value < 1 || value >= DAY_MS)
       return;

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { ROUTING_KEY_BYTES_MAX } from '../../core/exchanges/binding.ts';
 import { PARTITIONS_MAX } from '../../core/super-streams/super-stream.ts';
-import { delayedReceipt } from '../delayed/delayed.schemas.ts';
+import { alreadyHeldField, delayedReceipt } from '../delayed/delayed.schemas.ts';
 import { outcomeFields, retryAdviceField } from '../exchanges/exchange.schemas.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { offsetValue, streamIdValue, timeValue } from '../schemas/log-values.ts';
@@ -126,6 +126,7 @@ export const superStreamResult = lazy(() =>
       partitions: z.array(partitionOutcome()).describe('The addressed partitions, in order.'),
       repeat: retryAdviceField('if a partition was rejected or failed'),
       held: z.array(delayedReceipt()).describe('The delayed messages.'),
+      already_held: alreadyHeldField(),
       warnings: warningList(),
     })
     .meta({ id: 'SuperStreamAnswer' }),

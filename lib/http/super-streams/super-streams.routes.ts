@@ -33,6 +33,7 @@ import { SETTING_ERRORS, STORE_ERRORS, SUPER_STREAM_ERRORS } from '../openapi/op
 import {
   PUBLISH_BODY,
   PUBLISH_HEADERS,
+  serializeAlreadyHeld,
   serializePublish,
   serializeReceipts,
   warnOfDeduplication,
@@ -270,6 +271,9 @@ function serializeSuperStreamPublish({ partitions, repeatable }: SuperStreamResu
     held: serializeReceipts(
       partitions.flatMap(({ outcome }) => ('published' in outcome ? outcome.published.held : [])),
     ),
+    ...serializeAlreadyHeld(
+      partitions.flatMap(({ outcome }) => ('published' in outcome ? outcome.published : [])),
+    ),
   };
 }
 
@@ -282,6 +286,6 @@ function serializeOutcome({ number, stream, outcome }: PartitionOutcome) {
   if (!('published' in outcome)) {
     return { ...named, stored: 0, duplicates: 0, ...serializeFailure(outcome) };
   }
-  const { held: _, ...fields } = serializePublish(outcome.published);
+  const { held: _, already_held: _first, ...fields } = serializePublish(outcome.published);
   return { ...named, ...fields };
 }

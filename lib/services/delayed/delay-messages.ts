@@ -7,13 +7,14 @@ import { assert } from '../../core/assert.ts';
 import { DELAY_HEADER, planDue, type RequestedDelay } from '../../core/delayed/delay.ts';
 import { DELAYED_ITEMS_MAX } from '../../core/delayed/delayed-message.ts';
 import type { Delay } from '../../core/log/append.ts';
+import type { Idempotency } from '../../core/log/idempotency.ts';
 import type { Batch } from '../../ports/log-store.ts';
 import { decodeRecord, encodeRecords, recordBytes, type WireRecord } from '../../wire/record.ts';
 import { recordsAt, replaceRecords } from '../../wire/record-list.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import { invalid, LogError } from '../shared/log-error.ts';
 import { withoutHeaders } from '../shared/record-headers.ts';
-import type { DelayedIds } from './delayed-ids.ts';
+import { type DelayedIds, keyTag } from './delayed-ids.ts';
 
 /** A message's requested delay. `field` is its path, for error messages. */
 export interface DelayRequest {
@@ -49,6 +50,7 @@ export function checkDelayedCount(actual: number): void {
 export interface DelayOptions {
   readonly nowMs: number;
   readonly ids: DelayedIds;
+  readonly idempotency?: Idempotency | undefined;
   /** Exchanges remove `x-delay`, so that a later exchange does not delay the message again (SPEC L8). */
   readonly removesHeader: boolean;
 }
@@ -63,7 +65,7 @@ export interface DelayedBatch {
 export function delayMessages(
   batch: Batch,
   held: readonly DueAt[],
-  { nowMs, ids, removesHeader }: DelayOptions,
+  { nowMs, ids, idempotency, removesHeader }: DelayOptions,
 ): DelayedBatch {
   if (held.length === 0) return { batch, delays: [] };
   const indexes = held.map(({ index }) => index);
@@ -74,7 +76,11 @@ export function delayMessages(
   const delays = held.map(({ index, dueMs }, at) => {
     const record = changed[at];
     assert(record !== undefined, 'a delayed message has no record');
-    return { index, id: ids.mint(dueMs, nowMs), bytes: recordBytes(record) };
+    return {
+      index,
+      id: ids.mint(dueMs, nowMs, keyTag(idempotency, index)),
+      bytes: recordBytes(record),
+    };
   });
   const replaced = changed.map((record) => encodeRecords([record]));
   return { batch: { ...batch, ...replaceRecords(batch, indexes, replaced) }, delays };

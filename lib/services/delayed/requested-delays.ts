@@ -57,7 +57,13 @@ export class RequestedDelays {
     );
   }
 
+  /** Sends these messages to their delayed exchanges although they have no delay. */
+  holdAgain(indexes: readonly number[]): void {
+    for (const index of indexes) this.#dueMs.set(index, this.#nowMs);
+  }
+
   verdict(index: number, headers: RoutedHeaders): DelayVerdict {
+    if (this.#dueMs.has(index)) return { kind: 'held' };
     const requested = this.#byField.get(index);
     const hasHeader = headers.has(DELAY_HEADER);
     if (requested === undefined && !hasHeader) return NOT_DELAYED;

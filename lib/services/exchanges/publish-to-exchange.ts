@@ -24,6 +24,7 @@ import { checkIdempotency } from '../publish/check-idempotency.ts';
 import { refuseInStream } from '../queues/large-messages.ts';
 import { LogError } from '../shared/log-error.ts';
 import type { ExchangeReference } from './exchanges.ts';
+import { findHeldBefore } from './held-before.ts';
 import type { OpenRouter } from './open-router.ts';
 import { openRouter } from './open-router.ts';
 import {
@@ -110,6 +111,7 @@ export async function publishToExchange(
   });
   if (router.holding === undefined) holds.rejectDelayFields(request.exchange);
   const routing = { router, batch, values, holds, storedIn, takeTurn: () => takeTurn() };
+  holds.holdAgain(await findHeldBefore(components, routing, idempotency));
   const sending = {
     cutter: new BatchCutter(batch),
     publisher,

@@ -93,9 +93,15 @@ export async function routeRequest(
   return routed.finish(request.router);
 }
 
-async function eachRouted(
+interface RoutingPass
+  extends Pick<RoutingRequest, 'batch' | 'router' | 'takeTurn'>,
+    Pick<RoutingProgress, 'gone'> {
+  readonly holds: Pick<RequestedDelays, 'verdict'>;
+}
+
+export async function eachRouted(
   { clock }: Components,
-  { batch, takeTurn, router, gone, holds }: RoutingRequest & RoutingProgress,
+  { batch, takeTurn, router, gone, holds }: RoutingPass,
   onRouted: (index: number, routed: RoutedMessage) => void,
 ): Promise<void> {
   let [index, startMs] = [0, clock.elapsedMs()];

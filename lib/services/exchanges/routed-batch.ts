@@ -96,6 +96,11 @@ export class BatchCutter {
     this.#batch = batch;
   }
 
+  /** The number of messages in the whole batch. */
+  get count(): number {
+    return this.#batch.count;
+  }
+
   /** The additional memory that `cut` would allocate. */
   copiedBytes(indexes: readonly number[]): number {
     if (indexes.length === this.#batch.count) return 0;

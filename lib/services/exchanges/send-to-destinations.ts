@@ -20,6 +20,7 @@ import { publicKind } from '../../core/queues/queue.ts';
 import type { Batch } from '../../ports/log-store.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
+import { type DelayedReceipt, findAlreadyHeld } from '../delayed/already-held.ts';
 import { type DelayedBatch, type DueAt, delayMessages } from '../delayed/delay-messages.ts';
 import {
   notifyDelayed,
@@ -120,9 +121,9 @@ async function send(
 ): Promise<DestinationOutcome> {
   const { publisher, nowMs } = options;
   const { indexes, records } = sending;
-  const { batch, delays, target } = prepared(components, sending, options);
+  const idempotency = idempotencyAt(sending, options);
+  const { batch, delays, target } = prepared(components, sending, { ...options, idempotency });
   const own = publisher && { ...publisher, ids: idsOf(publisher, indexes) };
-  const idempotency = idempotencyAmong(options.idempotency, indexes);
   const kind = publicKind(sending.destination);
   try {
     const append = {
@@ -144,13 +145,31 @@ async function send(
     if (options.storesPrefix && outcome.kind === 'reject' && outcome.code === 'too_many_messages')
       return await sendInHalves(components, sending, options);
     const request = { stream: target.stream, ...(own && { publisher: own }) };
-    const result = destinationOutcome(outcome, { request, delays, idempotency, sending });
+    const duplicates = outcome.kind === 'reject' ? undefined : outcome.byValue;
+    const alreadyHeld = duplicates && (await findAlreadyHeld(components, append, duplicates));
+    const result = destinationOutcome(outcome, {
+      request,
+      delays,
+      idempotency,
+      sending,
+      alreadyHeld,
+    });
     if (!('published' in result)) return result;
     notifyDelayed(components, result.published);
     return count < batch.count ? { ...result, overflow: indexes.slice(count) } : result;
   } catch (error) {
     return { kind: 'failed', error };
   }
+}
+
+function idempotencyAt(
+  { destination, indexes }: DestinationBatch,
+  { idempotency, cutter }: SendOptions,
+): Idempotency | undefined {
+  if (idempotency?.kind !== 'request') return idempotencyAmong(idempotency, indexes);
+  const isWholeBatch =
+    destination.kind === 'exchange' && cutter.count > 1 && indexes.length === cutter.count;
+  return isWholeBatch ? { ...idempotency, isWholeBatch } : idempotency;
 }
 
 /** For a large deduplication cache. The caller cannot split the request, because other destinations have stored it. */
@@ -207,19 +226,22 @@ interface Prepared extends DelayedBatch {
 function prepared(
   { delayedIds: ids }: Components,
   { destination, indexes }: DestinationBatch,
-  { cutter, nowMs, dueMs, delaysStreams = false }: SendOptions,
+  { cutter, nowMs, dueMs, idempotency, delaysStreams = false }: SendOptions,
 ): Prepared {
   const batch = cutter.cut(indexes);
   if (destination.kind === 'stream') {
     const target = { stream: destination.name, ifStreamId: destination.id };
     const held = delaysStreams ? dueAmong(indexes, dueMs) : [];
-    return { ...delayMessages(batch, held, { nowMs, ids, removesHeader: false }), target };
+    return {
+      ...delayMessages(batch, held, { nowMs, ids, idempotency, removesHeader: false }),
+      target,
+    };
   }
   const { name, id } = destination;
   const place = delayScope(id);
   const held = indexes.map((at, index) => ({ index, dueMs: dueMs.get(at) ?? nowMs }));
   return {
-    ...delayMessages(batch, held, { nowMs, ids, removesHeader: true }),
+    ...delayMessages(batch, held, { nowMs, ids, idempotency, removesHeader: true }),
     target: { stream: place.name, ifStreamId: place.id, heldFor: { name, id } },
   };
 }
@@ -255,19 +277,25 @@ interface Sent {
   readonly delays: readonly Delay[];
   readonly idempotency: Idempotency | undefined;
   readonly sending: DestinationBatch;
+  readonly alreadyHeld: readonly DelayedReceipt[] | undefined;
 }
 
 function destinationOutcome(
   outcome: CommitOutcome,
-  { request, delays, idempotency, sending }: Sent,
+  { request, delays, idempotency, sending, alreadyHeld = [] }: Sent,
 ): DestinationOutcome {
   if (outcome.kind !== 'reject') {
     const published = publishResultOf(outcome, delays, idempotency);
     // Map indexes in the destination's batch back to the request.
-    const held = published.held.map(({ index, id }) => {
-      return { index: sending.indexes[index] ?? index, id };
+    const inRequest = ({ index, id }: DelayedReceipt) => ({
+      index: sending.indexes[index] ?? index,
+      id,
     });
-    return { kind: outcome.kind, published: { ...published, held } };
+    const receipts = {
+      held: published.held.map(inRequest),
+      alreadyHeld: alreadyHeld.map(inRequest),
+    };
+    return { kind: outcome.kind, published: { ...published, ...receipts } };
   }
   if (outcome.code === 'stream_not_found') return { kind: 'gone' };
   if (outcome.code === 'record_changed') return { kind: 'changed' };

@@ -1,11 +1,14 @@
 /** Refuses idempotency keys that cannot be honoured, before anything is stored (SPEC M9, M12). */
+
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import {
   IDEMPOTENCY_KEY_BYTES_MAX,
   type Idempotency,
   KEYS_PER_REQUEST_MAX,
 } from '../../core/log/idempotency.ts';
+import type { StreamName } from '../../core/log/ids.ts';
 import type { StorePorts } from '../../ports/store-ports.ts';
+import type { Components } from '../components.ts';
 import { invalid, LogError } from '../shared/log-error.ts';
 import { requireLayout } from '../shared/require-layout.ts';
 
@@ -39,4 +42,8 @@ export function tooManyKeys(counted: string, actual: number): LogError {
     `a request can contain at most ${KEYS_PER_REQUEST_MAX} ${counted}, not ${actual}; split it, as the client's publisher() does, or give the whole request one key`,
     { code: 'too_many_messages', details: { limit: KEYS_PER_REQUEST_MAX, actual } },
   );
+}
+
+export function mayHaveKeys({ log, clock }: Components, name: StreamName): Promise<boolean> {
+  return log.mayHaveKeys(name, clock.nowMs());
 }

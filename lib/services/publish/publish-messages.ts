@@ -1,6 +1,6 @@
 /** Publishes one request: one atomic append to one stream (SPEC P1-P5, P11, P12, D1-D12, M1-M12, L2, L13). */
 
-import { type DelayedId, dueMsOf } from '../../core/delayed/delayed-id.ts';
+import { dueMsOf } from '../../core/delayed/delayed-id.ts';
 import type { Delay } from '../../core/log/append.ts';
 import type { CacheReport, CommitOutcome } from '../../core/log/commit-batch.ts';
 import { SMALL_CACHE_MAX } from '../../core/log/deduplication.ts';
@@ -9,6 +9,7 @@ import { type Offset, type StreamId, type StreamName, streamId } from '../../cor
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import type { Append, Batch } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
+import { type DelayedReceipt, findAlreadyHeld } from '../delayed/already-held.ts';
 import { type DelayRequest, delayMessages, planDelays } from '../delayed/delay-messages.ts';
 import { applyToNewStreams } from '../policies/match-policies.ts';
 import {
@@ -49,16 +50,12 @@ export interface PublishResult {
   /** Duplicates by publishing id that may never have been stored (SPEC D14). */
   readonly outOfOrder: number;
   readonly held: readonly DelayedReceipt[];
+  /** The waiting messages whose idempotency keys this request repeats (SPEC M11). */
+  readonly alreadyHeld?: readonly DelayedReceipt[];
   /** A delayed message without an idempotency key was dropped. */
   readonly hasDelayedDuplicate?: true | undefined;
   readonly cache?: CacheReport | undefined;
   readonly streamId: StreamId;
-}
-
-export interface DelayedReceipt {
-  /** Index in the request. */
-  readonly index: number;
-  readonly id: DelayedId;
 }
 
 export async function publishMessages(
@@ -80,7 +77,8 @@ export async function publishMessages(
   // Also true for a named retry, which completes an interrupted creation.
   if (create && (result.start ?? result.tail) === 0)
     await applyToNewStreams(components, [request.stream]).catch(afterWrite);
-  return result;
+  if (append.delays === undefined) return result;
+  return { ...result, alreadyHeld: await findAlreadyHeld(components, append, result.byValue) };
 }
 
 /** Assigns the optional fields one by one, because spreads would cost a tenth of a small publish. */
@@ -99,7 +97,8 @@ function appendOf({ clock, random, delayedIds: ids }: Components, request: Publi
   const held = delayed.length === 0 ? [] : planDelays(delayed, nowMs);
   if (held.length > 0) {
     if (expectedOffset !== undefined) throw delayedWithExpectedOffset();
-    Object.assign(append, delayMessages(batch, held, { nowMs, ids, removesHeader: false }));
+    const options = { nowMs, ids, idempotency: request.idempotency, removesHeader: false };
+    Object.assign(append, delayMessages(batch, held, options));
   }
   if (request.create) append.createAs = streamId(random.hex128());
   return append;

@@ -7,6 +7,7 @@ import { isRegulated } from '../../core/queues/queue-state.ts';
 import { authorizeRedirects } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { forwardRejected } from '../dead-letters/forward-rejected.ts';
+import { findAlreadyHeld } from '../delayed/already-held.ts';
 import { delayMessages, planDelays } from '../delayed/delay-messages.ts';
 import { checkIdempotency } from '../publish/check-idempotency.ts';
 import {
@@ -55,6 +56,7 @@ export async function publishToQueue(
   const { batch, delays } = delayMessages(submitted, planDelays(delayed, nowMs), {
     nowMs,
     ids: components.delayedIds,
+    idempotency,
     removesHeader: false,
   });
   const append = {
@@ -77,7 +79,8 @@ export async function publishToQueue(
       : rejectionError(outcome, append);
   const result = publishResultOf(outcome, delays, idempotency);
   notifyDelayed(components, result);
-  return result;
+  if (delays.length === 0) return result;
+  return { ...result, alreadyHeld: await findAlreadyHeld(components, append, result.byValue) };
 }
 
 /** Saves the read of a busy queue that has no limits to apply. Returns undefined if it stored nothing. */

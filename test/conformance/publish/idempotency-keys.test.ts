@@ -1,5 +1,5 @@
 /** Idempotency keys over HTTP, on every kind of destination. */
-import { describe, expect } from 'vitest';
+import { describe, expect, onTestFinished } from 'vitest';
 import { prepareMessage } from '../../../lib/client/outgoing-message.ts';
 import { encodeBatch } from '../../../lib/client/publish-batch.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -417,4 +417,111 @@ test('M9 Q5: a full queue does not dead-letter a duplicate', async ({ api }) => 
 
   expect(await post(api, 'queues/q/messages', keyed(['a', 'b']))).toMatchObject({ status: 409 });
   expect(await texts(api)).toEqual(['b']);
+});
+
+describe.each(['embedded', 'aws'])('on the %s store', (store) => {
+  const PATHS = ['streams/s', 'queues/q', 'super-streams/p', 'exchanges/x'];
+  const X = 'exchanges/x/messages';
+  const batch = (...delays) => ({
+    messages: delays.map((delay_ms, at) => ({ text: `${at}`, key: 'k', delay_ms })),
+  });
+
+  async function start() {
+    const api = createApi({ store });
+    onTestFinished(() => api.close());
+    await bound(api, { delayed: true });
+    await send(api, 'PUT queues/q', { idempotency_window: '7D' });
+    await send(api, 'PUT super-streams/p', { partitions: 1 });
+    return api;
+  }
+
+  custom.for(PATHS)(
+    'M11: a repeat to %s names the first messages that still wait',
+    async (path) => {
+      const api = await start();
+      const publish = (...content) => post(api, `${path}/messages`, ...content);
+      const requests = [
+        [keyed(['a', 'b'], { key: 'k', delay_ms: DAY_MS })],
+        [keyed(numbered(40), { key: 'k', deliver_at: api.clock.nowMs() + DAY_MS })],
+        [batch(DAY_MS, 0, ...Array(120).fill(DAY_MS), 9_000), header('batch')],
+      ];
+      for (const content of requests) {
+        const [cancelled, ...waiting] = (await publish(...content)).held;
+        await publish(batch(DAY_MS, DAY_MS));
+        await send(api, `DELETE delayed/${cancelled.id}`);
+        await api.clock.advance(2_000);
+
+        expect(await publish(...content)).toMatchObject({ held: [], already_held: waiting });
+      }
+    },
+  );
+
+  custom.for([0, -5, undefined])(
+    'M11: a delayed exchange knows a retry whose delay is %s',
+    async (late) => {
+      const api = await start();
+      await send(api, 'PUT exchanges/front', { type: 'fanout' });
+      await post(api, 'exchanges/front/bindings', {
+        destination_type: 'exchange',
+        destination: 'x',
+      });
+      for (const delay_ms of [1_000, late]) {
+        await post(api, X, keyed(['a'], { delay_ms }));
+        await post(
+          api,
+          'exchanges/front/messages',
+          keyed(['b'], { headers: { 'x-delay': delay_ms } }),
+        );
+        await post(api, X, batch(delay_ms), header('one'));
+        await post(api, X, batch(delay_ms, delay_ms), header('two'));
+        await api.clock.advance(2_000);
+        await api.release();
+      }
+      await post(api, X, keyed(['a', 'new'], { delay_ms: late }));
+
+      expect(await texts(api)).toEqual(['a', 'b', '0', '0', '1', 'new']);
+    },
+  );
+
+  custom('M11: the key of a partly delayed batch does not drop its unrouted message', async () => {
+    const api = await start();
+    const messages = [
+      { text: 'later', delay_ms: DAY_MS },
+      { text: 'now', delay_ms: 0, routing_key: 't' },
+    ];
+    expect(await post(api, X, { messages }, header('k'))).toMatchObject({ unrouted: 1 });
+    await bound(api, { delayed: true }, ['t']);
+    await post(api, X, { messages }, header('k'));
+
+    expect(await texts(api, 't')).toEqual(['now']);
+  });
+
+  custom.for(['streams/s', 'queues/q'])(
+    'M9: a purge of %s warns while keys remain',
+    async (path) => {
+      const api = await start();
+      const purge = async () => (await post(api, `${path}/purge`)).warnings?.[0].code;
+      expect(await purge()).toBeUndefined();
+      await post(api, `${path}/messages`, keyed(['a']));
+      expect(await purge()).toBe('idempotency_keys_remain');
+      await api.clock.advance(7 * DAY_MS);
+      expect(await purge()).toBeUndefined();
+    },
+  );
+
+  custom('IN20: the usual header and a window in seconds get warnings', async () => {
+    const api = await start();
+    for (const path of PATHS) {
+      const warned = async (more) =>
+        (await post(api, `${path}/messages`, batch(0), { 'Idempotency-Key': 'k', ...more }))
+          .warnings;
+      expect(await warned({})).toMatchObject([
+        { code: 'header_ignored', message: expect.stringContaining('Varve-Idempotency-Key') },
+      ]);
+      expect(await warned(header('k'))).toBeUndefined();
+    }
+    expect(await send(api, 'PATCH queues/q', { idempotency_window: 86_400 })).toMatchObject({
+      warnings: [{ code: 'duration_in_milliseconds', field: 'idempotency_window' }],
+    });
+  });
 });
