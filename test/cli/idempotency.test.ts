@@ -78,3 +78,17 @@ test.for([
     idempotency_window: '7D',
   });
 });
+
+test('M9: an import names different rows that share a key, and a purge says that keys remain', async () => {
+  const { varve } = await start();
+  const { code, err } = await varve(
+    'publish s --create --format csv --idempotency-key-field id',
+    `id,item\n7,a\n7,a\n${'7,b\n'.repeat(12)}`,
+  );
+
+  expect(code).toBe(0);
+  expect(err).toMatch(/warning: rows 2 and 4 differ .* key "7".*in all, 12 rows/s);
+  expect((await varve('streams purge s')).err).toMatch(
+    /^varve: warning: a purge keeps idempotency keys.*\n$/,
+  );
+});

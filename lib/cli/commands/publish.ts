@@ -17,6 +17,7 @@ import {
 import { syntaxError, tooLarge } from '../input/json-records.ts';
 import { firstCharacter, looksLikeJson, withoutBom } from '../input/lines.ts';
 import { idempotencyKeyOf, isIdempotencyKey, keyOf, printedMessage } from '../input/records.ts';
+import { SharedKeys } from '../input/shared-keys.ts';
 import {
   type Format,
   formatOf,
@@ -173,8 +174,12 @@ async function publish(context: Context, options: Options, input: Input): Promis
   const upload = new Upload(sender(context.client, options), batchMax(options));
   const { stderr } = context.host;
   const status = (text: string) => stderr.isTTY && stderr.write(`\r\x1b[K${text}`);
+  const sharedKeys = new SharedKeys(input.unit, (message) => {
+    status('');
+    context.warn(`warning: ${message}`);
+  });
   try {
-    for await (const batch of batches(input, options)) {
+    for await (const batch of batches(input, options, sharedKeys)) {
       await upload.send(batch);
       status(`${bar(input.progress?.())}${summary(upload.totals)} `);
     }
@@ -190,6 +195,7 @@ async function publish(context: Context, options: Options, input: Input): Promis
     throw failure(error, upload, { ...options, ...input });
   } finally {
     status('');
+    sharedKeys.finish();
   }
   await context.print(upload.totals, summary(upload.totals));
   if (upload.totals.unrouted > 0)
@@ -210,7 +216,11 @@ function failure(error: unknown, { totals, through }: Upload, options: Options &
 }
 
 /** Yields the lines before a bad one, and then throws. */
-async function* batches({ bodies, unit }: Input, options: Options): AsyncGenerator<Line[]> {
+async function* batches(
+  { bodies, unit }: Input,
+  options: Options,
+  sharedKeys: SharedKeys,
+): AsyncGenerator<Line[]> {
   let number = 0;
   for await (const chunk of bodies) {
     const batch: Line[] = [];
@@ -218,8 +228,10 @@ async function* batches({ bodies, unit }: Input, options: Options): AsyncGenerat
       for (const bytes of chunk) {
         number++;
         const body = options.format === 'raw' ? bytes : withoutBom(bytes);
-        if (!isSkipped(body, unit, options.format))
-          batch.push({ number, message: messageOf(body, number, options) });
+        if (isSkipped(body, unit, options.format)) continue;
+        const message = messageOf(body, number, options);
+        sharedKeys.check(message, number);
+        batch.push({ number, message });
       }
     } catch (cause) {
       yield batch;
@@ -234,7 +246,11 @@ function isSkipped(body: Buffer, unit: Input['unit'], format: Format): boolean {
   return (unit === 'line' || unit === 'row') && format !== 'text' && isBlank;
 }
 
-function messageOf(record: Buffer, number: number, options: Options): OutgoingMessage {
+function messageOf(
+  record: Buffer,
+  number: number,
+  options: Options,
+): OutgoingMessage & { readonly body: Buffer } {
   const { keyField, routingKey, header, delay, deliverAt, publisher } = options;
   const { priority, expiration } = options;
   const base = contentOf(record, options.format);
