@@ -82,3 +82,23 @@ test.each([
 ])('refuses YAML with %s, and names the file', async (_, text, reason) => {
   await expect(fromYaml(text)).rejects.toThrow(new RegExp(`^a\\.yaml: .*${reason.source}`));
 });
+
+test.for([
+  [
+    'filter: { zip: 01234 }',
+    "zip is read as 1234, not 01234; if it is text, quote it, as in '01234'",
+  ],
+  ['filter: { v: [1.10, 2, "01", true] }', 'v is read as 1.1, not 1.10'],
+  ['bindings: [{ arguments: { sku: 1e3 } }]', 'sku is read as 1000'],
+  ['max_attempts: .inf', 'max_attempts is .inf, which is sent as null'],
+  ['max_length: .nan\nmax_length_bytes: 1e6', 'max_length is .nan'],
+  ['authorization: !env TOKEN', 'authorization has the tag !env'],
+  ['name: !Join [a, !!str 1]', 'name has the tag !Join'],
+  [`schedules: [{ name: "a-\${STAGE}", message: { text: "\${x}" } }]`, 'name contains'],
+  [`{"authorization": "Bearer \${TOKEN}"}`, 'authorization contains'],
+])('warns once about %s', async ([text, expected]) => {
+  const warnings = [];
+  await definitionsJson(Buffer.from(`\n${text}`), 'a.yaml', { warn: (one) => warnings.push(one) });
+
+  expect(warnings).toEqual([expect.stringContaining(`a.yaml: line 2: ${expected}`)]);
+});

@@ -98,7 +98,9 @@ export function addDefinitions(program: Command, context: Context): void {
     )
     .action(async ({ file, ...options }) => {
       const bytes = await buffer(file === '-' ? context.host.stdin : createReadStream(file));
-      const json = await definitionsJson(bytes, file === '-' ? 'standard input' : file);
+      const json = await definitionsJson(bytes, file === '-' ? 'standard input' : file, {
+        warn: (message) => context.warn(message),
+      });
       const result = await context.client.definitions.apply(json, {
         ...options,
         onProgress: ({ done, total }) => context.warn(`applied ${done} of ${total} entries`),

@@ -1,10 +1,12 @@
 /** Applies the project's `varve.yaml` to the server of `varve dev`. */
+
 import { type Stats, unwatchFile, watchFile } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Context } from '../shared/context.ts';
 import { definitionsJson } from '../shared/definitions-file.ts';
 import { isFile } from './handler-arguments.ts';
+import { type EntryPlace, type Sections, supplyMissing } from './missing-resources.ts';
 
 const FILES = ['varve.yaml', 'varve.yml'];
 const WATCH_INTERVAL_MS = 300;
@@ -18,12 +20,31 @@ export async function applyProject(context: Context, isOwnServer: boolean): Prom
     return context.warn(
       `${file} is not applied to a server that was already running; use "varve apply -f ${file}"`,
     );
-  const json = await definitionsJson(await readFile(join(folder, file)), file, withoutTargets);
-  const { unsupported } = await context.client.definitions.apply(json).catch((cause: Error) => {
-    throw new Error(`${file}: ${cause.message}`, { cause });
-  });
+  const { unsupported } = await applyFile(context, await readFile(join(folder, file)), file);
   for (const { path, reason } of unsupported) context.warn(`${file}: ${path}: ${reason}`);
   await context.print({ applied: file }, `applied ${file}, without its push targets`);
+}
+
+/** Each refused attempt creates a resource, leaves out an entry, or throws. */
+async function applyFile(context: Context, bytes: Buffer, file: string) {
+  const omitted: EntryPlace[] = [];
+  const edit = (document: unknown): unknown => {
+    for (const { section, index } of omitted) (document as Sections)[section]?.splice(index, 1);
+    return withoutTargets(document);
+  };
+  let json = await definitionsJson(bytes, file, { edit, warn: (message) => context.warn(message) });
+  for (;;) {
+    try {
+      return await context.client.definitions.apply(json);
+    } catch (error) {
+      const place = await supplyMissing(context, JSON.parse(json), error).catch((cause: Error) => {
+        throw new Error(`${file}: ${cause.message}`, { cause });
+      });
+      if (place === undefined) continue;
+      omitted.push(place);
+      json = await definitionsJson(bytes, file, { edit });
+    }
+  }
 }
 
 /** Applies the file whenever it is saved, until the returned function is called. An invalid file only warns. */

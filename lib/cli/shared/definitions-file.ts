@@ -1,29 +1,45 @@
 /** Converts a JSON or YAML file of definitions to the body of an import. */
+
 import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type * as Yaml from 'yaml';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { UsageError } from './arguments.ts';
+import { lineIn, yamlWarnings } from './yaml-warnings.ts';
 
 const TOO_LARGE = `the definitions exceed the ${REQUEST_BYTES_MAX / 2 ** 20} MiB of an import, as JSON with aliases expanded; split the file`;
 const CRON_SOURCE_CHARS_MAX = 300;
 /** The document, its sections, one section, its list and the entry. */
 const SCHEDULE_ENTRY_DEPTH = 5;
 
-type Edit = (document: unknown) => unknown;
+interface ReadOptions {
+  readonly edit?: ((document: unknown) => unknown) | undefined;
+  readonly warn?: (message: string) => void;
+}
 
-export async function definitionsJson(bytes: Buffer, file: string, edit?: Edit): Promise<string> {
+export async function definitionsJson(
+  bytes: Buffer,
+  file: string,
+  { edit, warn }: ReadOptions = {},
+): Promise<string> {
+  const options = { edit, warn: (message: string) => warn?.(`warning: ${file}: ${message}`) };
   try {
     // PowerShell redirects output as UTF-16.
     const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[bytes[0] ?? 0] ?? 'utf-8';
     if (encoding === 'utf-8' && !isUtf8(bytes))
       throw new Error('not valid UTF-8; save it as UTF-8');
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    const json =
-      !edit && /^\s*\{\s*["}]/.test(text)
-        ? text
-        : fromYaml(await import('yaml'), text.replace(/\r(?!\n)/g, '\n'), edit);
+    const isJson = !edit && /^\s*\{\s*["}]/.test(text);
+    const json = isJson
+      ? text
+      : fromYaml(await import('yaml'), text.replace(/\r(?!\n)/g, '\n'), options);
+    // JSON is also YAML, but that parser is slow.
+    if (isJson && text.includes('${')) {
+      const yaml = await import('yaml');
+      for (const warning of yamlWarnings(yaml, yaml.parseDocument(text), text))
+        options.warn(warning);
+    }
     if (json === 'null') throw new Error('there are no definitions in it');
     if (Buffer.byteLength(json) > REQUEST_BYTES_MAX) throw new Error(TOO_LARGE);
     return json;
@@ -32,13 +48,18 @@ export async function definitionsJson(bytes: Buffer, file: string, edit?: Edit):
   }
 }
 
-function fromYaml(yaml: typeof Yaml, text: string, edit: Edit = (document) => document): string {
-  const lineOf = (node: Yaml.Node) => `line ${text.slice(0, node.range?.[0]).split('\n').length}`;
+function fromYaml(
+  yaml: typeof Yaml,
+  text: string,
+  { edit = (document) => document, warn }: ReadOptions,
+): string {
+  const lineOf = (node: Yaml.Node) => lineIn(text, node);
   const documents = yaml.parseAllDocuments(text, { merge: true, intAsBigInt: true });
   const [error] = documents.flatMap(({ errors }) => errors);
   for (const document of documents) requireQuotes(yaml, document, { source: text, lineOf });
   if (error) throw error;
   const values = documents.map((document) => {
+    for (const warning of yamlWarnings(yaml, document, text)) warn?.(warning);
     inlineAliases(yaml, document.contents, lineOf);
     return document.toJS();
   });
