@@ -166,6 +166,53 @@ describe('varve dev', { tags: 'slow', timeout: 90_000 }, () => {
     await expect(client.queue('idle').push.describe()).rejects.toMatchObject({ status: 404 });
   });
 
+  test('DV1: the loader of a handler comes before .env, which is parsed as by dotenv', async () => {
+    await varve.stream('env').publish({ text: 'a' }, { create: true });
+    const handler = `const { DB, CFG } = process.env; export const handler = () => [DB, CFG?.length, process.env.NEXT].join();`;
+    const { prints } = dev(url, 'a.js=env/dotenv b.js=env/node c.js=env/none d.cjs=env/lazy', {
+      'a.js': `import dotenv from 'dotenv'; if (!process.env.DB) dotenv.config({ path: [__dirname + '/.env.local', __dirname + '/.env'] }); ${handler}`,
+      'b.js': `import { loadEnvFile } from 'node:process'; loadEnvFile(__dirname + '/.env.local'); ${handler}`,
+      'c.js': handler,
+      'd.cjs': `exports.handler = () => (require('fs').readFileSync(__dirname + '/.env.local'), process.env.DB ?? 'free');`,
+      '.env': 'DB=shared\nCFG="{"a":1}"\nOPT= \nNEXT=gap\n',
+      '.env.local': 'DB=mine',
+      'node_modules/dotenv': new URL('../../node_modules/dotenv', import.meta.url),
+    });
+
+    await prints('[env/dotenv] returned "mine,7,gap"');
+    await prints('[env/node] returned "mine,,gap"');
+    await prints('[env/none] returned "shared,7,gap"');
+    await prints('[env/none] .env.local was not read');
+    await prints('[env/lazy] returned "free"');
+  });
+
+  test('DV1: creates or leaves out what varve.yaml takes from another application', async () => {
+    const own = `http://127.0.0.1:${await freePort(0)}`;
+    const { prints, stdout } = dev(own, 'h.js orders billing', {
+      'h.js': 'export function handler() {}',
+      'varve.yaml': `
+        groups:
+          - { super_stream: clicks, name: count }
+          - { stream: orders, name: billing, max_attempts: 3, start: 'group:old' }
+        schedules: [{ name: tick, queue: jobs, every: 1h, message: { text: a } }]
+        bindings:
+          - { source: theirs, destination_type: queue, destination: jobs }
+          - { source: amq.topic, destination_type: stream, destination: audit }`,
+    });
+    await prints(/Ctrl-C|varve.yaml: /);
+
+    for (const text of [
+      'applied',
+      'created queue jobs',
+      'created stream audit',
+      '"clicks"',
+      '"theirs"',
+    ])
+      expect(stdout.text).toContain(text);
+    const group = connect({ url: own }).stream('orders').group('billing');
+    expect((await group.describe()).settings.max_attempts).toBe(3);
+  });
+
   test('DV1: applies a saved varve.yaml, outlasts an invalid one, and keeps its own target', async () => {
     const own = `http://127.0.0.1:${await freePort(0)}`;
     const { prints, save } = dev(own, 'h.js=orders/billing', {

@@ -68,6 +68,7 @@ const ALLOWED = {
     'lib/process/password-hash.ts',
     'lib/embedded/sqlite/synced-folder.ts',
     'commander',
+    'dotenv',
     'yaml',
     'jose',
     'node:*',

@@ -1,13 +1,14 @@
 /** The child process of `varve dev`, on Node 24. Its first message is the handler's bundle, and each later one a call. */
 
 import { randomUUID } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createRequire, registerHooks } from 'node:module';
 import { dirname } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { inspect, parseEnv } from 'node:util';
+import { inspect } from 'node:util';
 import { rejectionOf } from '../../client/nack.ts';
+import { EnvFile } from './env-file.ts';
 
 export interface Load {
   readonly file: string;
@@ -15,6 +16,8 @@ export interface Load {
   readonly source: string;
   readonly handler: string;
   readonly envFile: string;
+  /** The handler imports a package that loads variables. */
+  readonly hasLoader: boolean;
   /** For each file, the files that esbuild found for its imports. Node does not know their aliases. */
   readonly imports: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
@@ -35,6 +38,7 @@ interface Thrown {
   readonly errorMessage: string | undefined;
 }
 
+let variables: EnvFile | undefined;
 let handle: (
   event: unknown,
   context: object,
@@ -45,18 +49,11 @@ let handle: (
 const send = process.send?.bind(process);
 Reflect.deleteProperty(process, 'send');
 
-/** `.env` is also a usual name for the folder of a Python environment. */
-function loadVariables(envFile: string): void {
-  if (!statSync(envFile, { throwIfNoEntry: false })?.isFile()) return;
-  const bytes = readFileSync(envFile);
-  // PowerShell redirects output as UTF-16. The decoder also removes a byte order mark.
-  const text = new TextDecoder(bytes[0] === 255 ? 'utf-16le' : 'utf-8').decode(bytes);
-  for (const [name, value] of Object.entries(parseEnv(text))) process.env[name] ??= value;
-}
-
 /** The bundle takes the file's place, so that relative paths and external packages resolve from there. */
-async function load({ file, source, handler, envFile, imports }: Load): Promise<void> {
-  loadVariables(envFile);
+async function load({ file, source, handler, envFile, hasLoader, imports }: Load): Promise<void> {
+  variables = new EnvFile(envFile);
+  variables.watchLoaders();
+  if (!hasLoader) variables.fillGaps();
   const { href } = pathToFileURL(file);
   Object.assign(globalThis, {
     require: createRequire(file),
@@ -85,7 +82,9 @@ async function load({ file, source, handler, envFile, imports }: Load): Promise<
     load: (url, context, next) =>
       url === href ? { ...entry, shortCircuit: true } : next(url, context),
   });
-  const loaded = source ? await import(href) : createRequire(file)(file);
+  const importFile = async () => (source ? await import(href) : createRequire(file)(file));
+  const loaded = await importFile().finally(reportVariables);
+  variables.fillGaps();
   const exported = { ...loaded.default, ...loaded };
   handle = exported[handler];
   if (typeof handle === 'function') return;
@@ -95,7 +94,12 @@ async function load({ file, source, handler, envFile, imports }: Load): Promise<
   );
 }
 
+function reportVariables(): void {
+  for (const line of variables?.report() ?? []) process.stdout.write(`${line}\n`);
+}
+
 function call({ event, timeoutMs }: Call): Promise<unknown> {
+  variables?.fillGaps();
   const endMs = Date.now() + timeoutMs;
   const context = {
     awsRequestId: randomUUID(),

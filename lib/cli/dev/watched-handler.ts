@@ -7,7 +7,7 @@ import { loadEsbuild, node24 } from '../shared/tools.ts';
 import { type Compiler, ownLocations } from './own-locations.ts';
 import type { Call, Load, Reply } from './runtime.ts';
 
-interface HandlerOptions extends Omit<Load, 'source' | 'imports'> {
+interface HandlerOptions extends Omit<Load, 'source' | 'imports' | 'hasLoader'> {
   readonly external: readonly string[];
   readonly timeoutMs: number;
   readonly env: NodeJS.ProcessEnv;
@@ -34,15 +34,27 @@ interface Esbuild extends Compiler {
 }
 
 const LOAD_MS_MAX = 30_000;
+const LOADER_PACKAGE =
+  /^(?:dotenv(?:-flow|-safe|-defaults|-extended)?|@dotenvx\/dotenvx|@next\/env)(?:\/|$)/;
+
+function ownInputs({ metafile }: Build): readonly (readonly [path: string, input: Input])[] {
+  return Object.entries(metafile?.inputs ?? {}).filter(([path]) => !path.includes('node_modules/'));
+}
+
+/** A dependency that contains a loader may never call it, so only the handler's own files count. */
+function importsLoader(build: Build): boolean {
+  return ownInputs(build).some(([, { imports }]) =>
+    imports.some(({ path, original = path }) => LOADER_PACKAGE.test(original)),
+  );
+}
 
 /** Such a handler runs unbundled, which keeps its sloppy mode and each file's `__dirname`. */
-function isCommonJs({ errors, metafile }: Build): boolean {
-  const own = Object.entries(metafile?.inputs ?? {}).filter(
-    ([path]) => !path.includes('node_modules/'),
-  );
+function isCommonJs(build: Build): boolean {
   return (
-    errors.length === 0 &&
-    own.every(([path, { format }]) => format !== 'esm' && /\.(?:c?js|json)$/.test(path))
+    build.errors.length === 0 &&
+    ownInputs(build).every(
+      ([path, { format }]) => format !== 'esm' && /\.(?:c?js|json)$/.test(path),
+    )
   );
 }
 
@@ -84,6 +96,7 @@ export class WatchedHandler {
   /** Undefined while the handler cannot be loaded. */
   #source: string | undefined;
   #imports: Load['imports'] = {};
+  #hasLoader = false;
   #child: ChildProcess | undefined;
   #watcher: { dispose(): Promise<void> } | undefined;
   #queue: Promise<unknown> = Promise.resolve();
@@ -103,6 +116,7 @@ export class WatchedHandler {
         this.#kill();
         this.#source = isCommonJs(build) ? '' : build.outputFiles?.[0]?.text;
         this.#imports = this.#source === '' ? importsOf(build) : {};
+        this.#hasLoader = importsLoader(build);
         const problems = await esbuild.formatMessages(build.errors, { kind: 'error' });
         const error = withBundlingHint(problems.join('').trim()) || (await this.#start());
         if (!this.#isClosed) onLoad(error);
@@ -173,7 +187,14 @@ export class WatchedHandler {
     this.#child = child.on('error', ({ message }) => onOutput(`${message}\n`));
     for (const stream of [child.stdout, child.stderr])
       stream?.setEncoding('utf8').on('data', onOutput);
-    const load = { file, handler, envFile, source: this.#source, imports: this.#imports };
+    const load = {
+      file,
+      handler,
+      envFile,
+      hasLoader: this.#hasLoader,
+      source: this.#source,
+      imports: this.#imports,
+    };
     const reply = await this.#ask(child, load, LOAD_MS_MAX);
     if ('result' in reply) return undefined;
     this.#kill();
