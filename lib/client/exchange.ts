@@ -64,6 +64,8 @@ export interface ExchangePublished {
   readonly unrouted: number;
   readonly deduplicated?: readonly number[];
   readonly held: readonly DelayedReceipt[];
+  /** For delayed duplicates by idempotency key, the first messages that still wait. */
+  readonly already_held?: readonly DelayedReceipt[];
   readonly destinations: readonly {
     readonly stream?: string;
     readonly queue?: string;

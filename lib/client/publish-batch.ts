@@ -21,6 +21,7 @@ export interface Published {
    * (SPEC M7). `held`: the message is delayed and will be appended when due (SPEC L6).
    */
   readonly outcome: 'stored' | 'duplicate' | 'held';
+  /** For a delayed duplicate by idempotency key, the first message, while that waits. */
   readonly held: Held | undefined;
   /** Undefined for a delayed message, and for a duplicate whose offset the service no longer knows (SPEC D5). */
   readonly offset: number | undefined;
@@ -38,6 +39,7 @@ export interface PublishAnswer {
   readonly deduplicated: readonly number[];
   /** Delayed messages by index. */
   readonly held: ReadonlyMap<number, Held>;
+  readonly alreadyHeld?: ReadonlyMap<number, Held>;
   readonly streamId: string;
 }
 
@@ -108,7 +110,7 @@ export function outcomes(entries: readonly BatchEntry[], response: PublishAnswer
   let next = firstOffset(response, placedCount);
   return entries.map(({ id }, index) => ({
     outcome: held.has(index) ? 'held' : isDuplicate(index) ? 'duplicate' : 'stored',
-    held: held.get(index),
+    held: held.get(index) ?? response.alreadyHeld?.get(index),
     offset: next !== undefined && isPlaced(index) ? next++ : undefined,
     publishingId: id,
     streamId: response.streamId,
@@ -167,7 +169,8 @@ export function parsePublishAnswer(bytes: Uint8Array, count: number, warn?: Warn
   ) {
     const deduplicated = indexes(response['deduplicated']);
     const streamId = String(response['stream_id']);
-    return { start, end, stored, duplicates, deduplicated, held, streamId };
+    const alreadyHeld = delayedByIndex(response['already_held']);
+    return { start, end, stored, duplicates, deduplicated, held, alreadyHeld, streamId };
   }
   throw badAnswer(`the publish result does not account for all ${count} messages`);
 }

@@ -103,6 +103,8 @@ export interface StreamPublished {
   readonly stored: number;
   readonly duplicates: number;
   readonly held: readonly DelayedReceipt[];
+  /** For delayed duplicates by idempotency key, the first messages that still wait. */
+  readonly already_held?: readonly DelayedReceipt[];
   readonly stream_id: string;
 }
 

@@ -85,6 +85,7 @@ export const bindingRoutes: readonly Route[] = [
       await authorizeQueue(components, request);
       const bound = await bindExchange(components, request);
       warnings.checkBinding({ source, routing_key: body.routingKey });
+      if (bound.source.settings.delayed) warnings.checkDelayedWindow(bound.windowMs);
       return { created: bound.created, value: serializeBinding(source, bound.binding) };
     },
   }),

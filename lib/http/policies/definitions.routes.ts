@@ -195,6 +195,7 @@ export const definitionRoutes: readonly Route[] = [
       checkDialect(parsed, request);
       checkSchedules(parsed, request);
       checkPolicies(parsed, request);
+      checkDelayedWindows(parsed, request.warnings);
       const digest = digestOf(body, dialect ? [vhost, dialect] : [vhost]);
       const { done, total, deadEnds, stillPaused, ...result } = await importDefinitions(
         components,
@@ -312,4 +313,19 @@ function parseResume(text: string, digest: string): number {
     'resume',
     'resume does not belong to this body, vhost and dialect; send them unchanged, or start again without resume',
   );
+}
+
+function checkDelayedWindows(
+  { streams, queues, exchanges, bindings }: Definitions,
+  warnings: Warnings,
+): void {
+  const delayed = new Set(
+    exchanges.flatMap(({ name, settings }) => (settings.delayed ? name : [])),
+  );
+  const windows = new Map(
+    [...streams, ...queues].map(({ name, settings }) => [name, settings.idempotency_window]),
+  );
+  for (const { path, source, destination } of bindings)
+    if (delayed.has(source) && destination.kind !== 'exchange')
+      warnings.checkDelayedWindow(windows.get(destination.name), `${path}.`);
 }

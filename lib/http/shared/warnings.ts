@@ -6,6 +6,7 @@ import { parseFilter } from '../../core/filter/parse-filter.ts';
 import { parseGroup } from '../../core/groups/parse-group.ts';
 import { checkCacheSize } from '../../core/log/deduplication-warnings.ts';
 import { formatDuration } from '../../core/log/duration.ts';
+import { WINDOW_MS_DEFAULT } from '../../core/log/idempotency.ts';
 import { EARLIEST_INTEGER_MS } from '../../core/log/instant.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
 import { bindingKeyWarning } from '../../core/mqtt/topics.ts';
@@ -105,6 +106,16 @@ export class Warnings {
       'idempotency_keys_remain',
       'idempotency_key',
       'a purge keeps idempotency keys until their idempotency_window ends, so a message with such a key is still a duplicate; to publish it again, change its key, such as from 1042 to v2-1042',
+    );
+  }
+
+  /** For a binding from a delayed exchange, with the `idempotency_window` of its destination (SPEC M11). */
+  checkDelayedWindow(windowMs: number | null | undefined, path = ''): void {
+    if ((windowMs ?? 0) <= WINDOW_MS_DEFAULT) return;
+    this.add(
+      'idempotency_window_ignored',
+      `${path}destination`,
+      `${path}destination has an idempotency_window above 24h, but a delayed exchange remembers the keys of delayed messages for only 24h; to keep them longer, publish to the destination itself with the delay`,
     );
   }
 

@@ -63,6 +63,8 @@ export interface BoundExchange {
   readonly created: boolean;
   readonly binding: Binding;
   readonly source: ExchangeEntry;
+  /** The `idempotency_window` of a destination that sets one. */
+  readonly windowMs: number | null | undefined;
 }
 
 export async function bindExchange(
@@ -78,11 +80,12 @@ export async function bindExchange(
   const key = propertiesKeyOf(request);
   const name = bindingName(request.destination, key);
   return await retryOnConflict('destination', async () => {
-    const destination = await loadDestination(components, request.destination);
+    const { destination, windowMs } = await loadDestination(components, request.destination);
     const binding = { name, propertiesKey: key, destination, routingKey, arguments: args };
     const outcome = await components.exchanges.bind(source, binding);
     if (outcome === 'source_gone') throw exchangeNotFound(source.name);
-    if (outcome !== 'destination_gone') return { created: outcome === 'bound', binding, source };
+    if (outcome !== 'destination_gone')
+      return { created: outcome === 'bound', binding, source, windowMs };
     return undefined;
   });
 }
@@ -128,17 +131,17 @@ function rejectRoutingKey(error: string | undefined, routingKey: string): void {
 async function loadDestination(
   components: Components,
   { kind, name }: DestinationName,
-): Promise<Destination> {
+): Promise<{ readonly destination: Destination } & Pick<BoundExchange, 'windowMs'>> {
   if (kind === 'exchange') {
     const { exchangeId: id } = await openExchange(components, name);
-    return { kind, name, id };
+    return { destination: { kind, name, id }, windowMs: undefined };
   }
   const { streamId: id, settings } = await (kind === 'queue' ? loadQueueStream : loadStream)(
     components,
     name,
   ).catch((error: unknown) => explainSuperStream(components, name, error));
   if (isSessionQueue(settings.queue)) throw sessionOnly('bind');
-  return { kind: 'stream', name, id };
+  return { destination: { kind: 'stream', name, id }, windowMs: settings.idempotency_window };
 }
 
 async function explainSuperStream(

@@ -9,6 +9,6 @@ test.for([
   ['a change of the stream', false, { epoch: 2 }],
   ['a spill', false, { journal: { base: 4, legacyThrough: 0 } }],
   ["an older build's value", false, { journal: { base: 3, legacyThrough: 1 } }],
-])('R17: after %s, a retried commit may reuse its lookups: %s', ([, isReused, change]) => {
+])('after %s, a retried commit may reuse its lookups: %s', ([, isReused, change]) => {
   expect(hasSameSpilled(TAIL, { ...TAIL, ...change })).toBe(isReused);
 });

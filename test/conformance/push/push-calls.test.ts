@@ -270,7 +270,7 @@ describe.each(STORES)('%s', (store) => {
     expect(push.calls.slice(1).map(({ attempts }) => attempts)).toEqual([[2], [1, 1]]);
   });
 
-  test.for(['connection_reset', 'http_502', 'http_503 in a batch of 2'])(
+  test.for(['connection_reset', 'http_502'])(
     "S23: a handler's reason %s leads to the same calls as any other",
     async (lookalike) => {
       const callsAfter = async (reason) => {

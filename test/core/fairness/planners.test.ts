@@ -120,7 +120,7 @@ test.for([
   { count: 17, front: 8, rowCount: 1 },
   { count: 300, front: 8, rowCount: 2 },
 ])(
-  'R34: a line of $count runs keeps $front, and a refill returns the next',
+  'a line of $count runs keeps $front, and a refill returns the next',
   ({ count, front, rowCount }) => {
     const [whole] = standings('ab'.repeat(count)).all;
     const offsets = listOf(whole.fresh);

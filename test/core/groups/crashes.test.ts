@@ -7,7 +7,9 @@ import {
   pauseAfterCrashMs,
   planSharing,
 } from '../../../lib/core/groups/crashes.ts';
+import { rejectDelivery, withLookalikeMark } from '../../../lib/core/groups/fail-delivery.ts';
 import { runsOf } from '../../../lib/core/groups/offset-runs.ts';
+import { refusalsOf } from '../../../lib/core/push/refusals.ts';
 import { claimOf, failedWith, ISOLATED, listOf, NOW_MS, rowOf, viewOf } from './views.ts';
 
 const EXPIRED = 'lease_expired';
@@ -86,3 +88,16 @@ test.for([
     isShared ? [{ before: claim, after }] : undefined,
   );
 });
+
+test.for(['http_429', 'http_502', 'http_503', 'http_504', 'http_503 in a batch of 2'])(
+  'S23: %s is a refusal only if the service recorded it',
+  (reason) => {
+    const context = { policy: viewOf().settings, nowMs: NOW_MS, expiries: 0 };
+    const nacked = rejectDelivery(
+      failedWith(),
+      withLookalikeMark({ kind: 'failed', reason }),
+      context,
+    );
+    expect([failedWith(reason), nacked].map(refusalsOf)).toEqual([1, 0]);
+  },
+);
