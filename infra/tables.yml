@@ -1,8 +1,9 @@
 Conditions:
   ServesOtherTable: !Not [!Equals ['${self:custom.settings.serving_table}', '']]
+  # A setting on its own is packaged as a number, and LocalStack compares types. The prefix makes it a string.
   OnDemand: !And
-    - !Equals ['${self:custom.settings.table_read_units}', '0']
-    - !Equals ['${self:custom.settings.table_write_units}', '0']
+    - !Equals ['units-${self:custom.settings.table_read_units}', 'units-0']
+    - !Equals ['units-${self:custom.settings.table_write_units}', 'units-0']
 
 Resources:
   Table:
