@@ -46,7 +46,7 @@ custom:
     log_days: ${self:custom.stages.${sls:stage}.log_days, self:custom.stages.default.log_days}
     deletion_policy: ${self:custom.stages.${sls:stage}.deletion_policy, self:custom.stages.default.deletion_policy}
     deletion_protection: ${self:custom.stages.${sls:stage}.deletion_protection, self:custom.stages.default.deletion_protection}
-    undelete_days: ${self:custom.stages.${sls:stage}.undelete_days, self:custom.stages.default.undelete_days}
+    undelete_days: ${param:undelete_days, self:custom.stages.${sls:stage}.undelete_days, self:custom.stages.default.undelete_days}
     tls_only: ${self:custom.stages.${sls:stage}.tls_only, self:custom.stages.default.tls_only}
     schedules: ${self:custom.stages.${sls:stage}.schedules, self:custom.stages.default.schedules}
     insecure: ${self:custom.stages.${sls:stage}.insecure, self:custom.stages.default.insecure}

@@ -29,13 +29,12 @@ Resources:
           - Id: incomplete-uploads
             Status: Enabled
             AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 }
-          - !If
-            - KeepsRemoved
-            - Id: removed-objects
-              Status: Enabled
-              ExpiredObjectDeleteMarker: true
-              NoncurrentVersionExpiration: { NoncurrentDays: '${self:custom.settings.undelete_days}' }
-            - !Ref AWS::NoValue
+          # Suspended versioning keeps earlier versions, and still adds delete markers. S3's minimum is one day.
+          - Id: removed-objects
+            Status: Enabled
+            ExpiredObjectDeleteMarker: true
+            NoncurrentVersionExpiration:
+              NoncurrentDays: !If [KeepsRemoved, '${self:custom.settings.undelete_days}', 1]
 
   BucketPolicy:
     Type: AWS::S3::BucketPolicy

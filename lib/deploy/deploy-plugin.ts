@@ -56,6 +56,8 @@ interface Serverless {
 interface Options {
   force?: boolean;
   readonly package?: string;
+  /** As `name=value`. */
+  readonly param?: readonly string[];
 }
 
 interface Output {
@@ -73,6 +75,7 @@ export class DeployPlugin {
   #unprotected: Record<string, unknown> | undefined;
   readonly hooks = {
     'before:package:initialize': () => {
+      this.#warnOfIgnoredParams();
       this.#checkPush();
       this.#checkMonitoring();
       checkCostSettings(this.#serverless.service.custom.settings, (reason) => this.#error(reason));
@@ -99,6 +102,17 @@ export class DeployPlugin {
     const { service } = this.#serverless;
     const stage = this.#serverless.getProvider('aws').getStage();
     return service.custom.settings.serving_table || `varve-${stage}`;
+  }
+
+  /** serverless.yml reads only some of the settings from parameters. */
+  #warnOfIgnoredParams(): void {
+    for (const [name, value] of Object.entries(this.#serverless.service.custom.settings)) {
+      const given = this.#options.param?.findLast((param) => param.startsWith(`${name}=`));
+      if (given === undefined || given.trimEnd() === `${name}=${value}`) continue;
+      this.#output.log.notice(
+        `warning: --param ${name} has no effect, so the setting stays ${JSON.stringify(value)}; change it in the stages file`,
+      );
+    }
   }
 
   /** The functions would not start with an invalid setting. */

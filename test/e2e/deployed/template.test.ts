@@ -99,6 +99,28 @@ test('by default it retains data, expires throttled runs and has no dashboard', 
   expect(propertiesOf(resources, 'AWS::Lambda::Url')).toMatchObject([{ AuthType: 'AWS_IAM' }]);
 });
 
+test('with undelete_days 0, earlier versions and delete markers still expire', async () => {
+  const { Bucket } = await lintedResources('--param=undelete_days=0');
+
+  expect(Bucket.Properties.LifecycleConfiguration.Rules).toContainEqual({
+    Id: 'removed-objects',
+    Status: 'Enabled',
+    ExpiredObjectDeleteMarker: true,
+    NoncurrentVersionExpiration: { NoncurrentDays: { 'Fn::If': ['KeepsRemoved', '0', 1] } },
+  });
+});
+
+test('varve deploy warns of a --param that changes nothing', async () => {
+  using folder = temporaryFolder();
+  const params = ['log_days=7', 'memory_mb=1024', 'undelete_days=0'].map((one) => `--param=${one}`);
+  const { output } = await runScript(
+    ['lib/cli/varve.ts', 'deploy', `--package=${folder.path}`, ...params],
+    ownerEnvironment(stageOfRun().endpoint),
+  ).result;
+
+  expect(output.match(/--param \w+ has no effect/g)).toEqual(['--param log_days has no effect']);
+});
+
 test('with all options it has a regional dashboard, and the guide lists every alarm', {
   tags: 'turn-1',
 }, async () => {
