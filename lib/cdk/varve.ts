@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { AspectPriority, Aspects, Fn, Lazy, RemovalPolicy, Stack, Token } from 'aws-cdk-lib';
+import { AspectPriority, Aspects, Lazy, RemovalPolicy, Stack, Token } from 'aws-cdk-lib';
 import type { CfnTable } from 'aws-cdk-lib/aws-dynamodb';
 import { type CfnRole, PolicyStatement } from 'aws-cdk-lib/aws-iam';
 import type { CfnFunction } from 'aws-cdk-lib/aws-lambda';
@@ -12,6 +12,7 @@ import { CfnInclude } from 'aws-cdk-lib/cloudformation-include';
 import type { Construct } from 'constructs';
 import { parse } from 'yaml';
 import type { Fields } from './definitions.ts';
+import { deployedUrlOnEmulator } from './emulator-url.ts';
 import { allow, built, functionArn, type StageProps, VarveStage } from './stage.ts';
 
 export type { Definitions, Fields, PushSettings } from './definitions.ts';
@@ -65,10 +66,7 @@ export class Varve extends VarveStage {
     this.acknowledge(this.resources, ACKNOWLEDGED);
     for (const name of ['Url', 'ScopedUrl']) {
       if (!emulator || !this.#template.Outputs[name]) continue;
-      // AWS host names do not lead to an emulator, which takes their first label in the path.
-      const label = Fn.select(0, Fn.split('.', Fn.select(2, Fn.split('/', this.output(name)))));
-      this.resources.getOutput(name).value =
-        `${emulator.replace(/\/$/, '')}/_aws/lambda-url/${label}`;
+      this.resources.getOutput(name).value = deployedUrlOnEmulator(emulator, this.output(name));
     }
     for (const [name, { Type }] of Object.entries(emulator ? this.#template.Resources : {})) {
       // `connect()` signs only for AWS hosts. On AWS, such a URL stays closed, because no policy makes it public.

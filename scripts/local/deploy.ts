@@ -2,12 +2,14 @@
 import process from 'node:process';
 import {
   CloudFormationClient,
+  DescribeStackResourcesCommand,
   DescribeStacksCommand,
   type Stack,
 } from '@aws-sdk/client-cloudformation';
-import { DeleteObjectsCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3';
+import { DeleteBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { OSLS_QUIET, withStack } from '../../lib/cli/shared/stack.ts';
 import { osls as findOsls } from '../../lib/cli/shared/tools.ts';
+import { emptyBucket, ignoreMissingBucket } from '../../lib/cli/stage/empty-bucket.ts';
 import { run } from './tools.ts';
 
 export const STACK = 'varve-local';
@@ -77,22 +79,29 @@ export function stackOutput(stack: Stack | undefined, name: string): string | un
 
 /** Removes the stage with its data, if it exists. */
 export async function removeStage(endpoint: string): Promise<void> {
-  const stack = await findStack(endpoint);
-  if (stack === undefined) return;
-  const bucket = stackOutput(stack, 'BucketName');
+  if ((await findStack(endpoint)) === undefined) return;
+  const s3 = new S3Client({ ...ownerOf(endpoint), forcePathStyle: true });
+  const buckets = await bucketsOfStack(endpoint);
   // CloudFormation cannot delete a bucket that has objects.
-  if (bucket !== undefined) await emptyBucket(endpoint, bucket);
+  for (const Bucket of buckets) await emptyBucket(s3, { Bucket }, 'versioned');
   await osls(['remove'], endpoint).catch(async (error) => {
     // After deleting the stack, osls looks for an ECR repository, and LocalStack has no ECR.
     if ((await findStack(endpoint)) !== undefined) throw error;
   });
+  // A function can write until it is deleted. LocalStack then keeps the bucket, and still reports success.
+  for (const Bucket of buckets) {
+    await emptyBucket(s3, { Bucket }, 'versioned');
+    await s3.send(new DeleteBucketCommand({ Bucket })).catch(ignoreMissingBucket);
+  }
 }
 
-async function emptyBucket(endpoint: string, Bucket: string): Promise<void> {
-  const client = new S3Client({ ...ownerOf(endpoint), forcePathStyle: true });
-  for await (const { Contents = [] } of paginateListObjectsV2({ client }, { Bucket })) {
-    if (Contents.length === 0) continue;
-    const Objects = Contents.map(({ Key }) => ({ Key }));
-    await client.send(new DeleteObjectsCommand({ Bucket, Delete: { Objects } }));
-  }
+/** Also after a failed deployment, which has no outputs. A bucket that it could not create is not its own. */
+async function bucketsOfStack(endpoint: string): Promise<string[]> {
+  const { StackResources = [] } = await new CloudFormationClient(ownerOf(endpoint)).send(
+    new DescribeStackResourcesCommand({ StackName: STACK }),
+  );
+  return StackResources.filter(
+    ({ ResourceType, ResourceStatus }) =>
+      ResourceType === 'AWS::S3::Bucket' && ResourceStatus !== 'CREATE_FAILED',
+  ).flatMap(({ PhysicalResourceId }) => PhysicalResourceId || []);
 }

@@ -34,6 +34,7 @@ function createStage(state) {
   onTestFinished(() => vi.restoreAllMocks());
   const emptied = [];
   vi.spyOn(stage.account.s3, 'send').mockImplementation(async ({ input }) => {
+    if (input.Delete && aws.Errors) return { Errors: aws.Errors };
     if (input.Delete) emptied.push(input.Bucket);
     if (emptied.includes('ServerlessDeploymentBucket')) aws.hasCode = false;
     return { Contents: [{ Key: 'api.zip' }] };
@@ -69,6 +70,22 @@ test.each([
   const { aws, remove } = createStage(state);
   await expect(remove()).rejects.toThrow(reason);
   expect(aws).toMatchObject({ hasCode: true, status: expect.stringMatching(/^UPDATE/) });
+});
+
+test('DR2: it names an object that S3 refuses to delete', async () => {
+  const { remove } = createStage({ Errors: [{ Key: 'api.zip', Message: 'Access Denied' }] });
+  await expect(remove()).rejects.toThrow('ServerlessDeploymentBucket: api.zip: Access Denied');
+});
+
+test.each([
+  ['ministack', 'https://id.lambda-url.eu-west-1.on.aws/', 'http://127.0.0.1:1/_aws/lambda-url/id'],
+  [
+    'LocalStack behind another port',
+    'http://id.lambda-url.eu-west-1.localhost:4566/',
+    'http://id.lambda-url.eu-west-1.localhost:1',
+  ],
+])('the URL of a stage leads to %s', async (_, FunctionUrl, url) => {
+  expect(await fakeStage(() => ({ FunctionUrl })).url()).toMatchObject({ url });
 });
 
 test('DR2: without permission to list the holders, it warns before it asks, and removes', async () => {

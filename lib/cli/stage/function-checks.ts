@@ -85,11 +85,11 @@ async function scopedAccess(stage: Stage, name: string): Promise<Outcome> {
   const path = Environment.Variables['VARVE_ROLES_PATH'];
   if (!path) return failed(`${name} lacks VARVE_ROLES_PATH, so it applies no scopes`, REPAIR);
   const parameters = stage.arn('ssm', `parameter${path}`);
-  const result = await account.query('iam', 'SimulatePrincipalPolicy', {
-    PolicySourceArn: Role,
-    'ActionNames.member.1': 'ssm:GetParameter',
-    'ResourceArns.member.1': `${parameters}/${accountId}/any-role`,
-  });
+  const result = await stage.simulate(
+    Role,
+    'ssm:GetParameter',
+    `${parameters}/${accountId}/any-role`,
+  );
   if (result === undefined) return failed(`${Role} does not exist`, RECREATE);
   if (result('EvalDecision')[0] === 'allowed')
     return passed(`${name} exists with its URL, and may read the scopes of roles`);

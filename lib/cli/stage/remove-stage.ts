@@ -1,8 +1,8 @@
 /** Deletes a stack that `varve deploy` created, provided that CloudFormation will keep its data. */
 import timers from 'node:timers/promises';
-import { DeleteObjectsCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3';
 import { parse } from 'yaml';
 import { type Account, MissingPermission } from './account.ts';
+import { emptyBucket } from './empty-bucket.ts';
 import type { Stage } from './stage.ts';
 
 const CODE_BUCKET = 'ServerlessDeploymentBucket';
@@ -50,7 +50,7 @@ export async function removeStage(
   // The code goes last: if the deletion is denied or an output is imported, the stack needs it for a rollback.
   let status = await attempt();
   if (status === 'DELETE_FAILED' && bucket)
-    status = await emptyBucket(account, bucket).then(attempt);
+    status = await emptyBucket(account.s3, { Bucket: bucket }, 'unversioned').then(attempt);
   if (status === 'DELETE_COMPLETE') return;
   const [reason = 'see its events'] =
     (await stage.stack('DescribeStacks'))?.('StackStatusReason') ?? [];
@@ -93,18 +93,5 @@ export async function settledStatus(stage: Stage, signal?: AbortSignal): Promise
     await timers.setTimeout(1_000, undefined, { signal });
     const status = (await stage.stack('DescribeStacks'))?.('StackStatus')[0] ?? 'DELETE_COMPLETE';
     if (!status.endsWith('IN_PROGRESS')) return status;
-  }
-}
-
-async function emptyBucket({ s3: client }: Account, Bucket: string): Promise<void> {
-  try {
-    for await (const { Contents = [] } of paginateListObjectsV2({ client }, { Bucket })) {
-      const Objects = Contents.map(({ Key }) => ({ Key }));
-      if (Objects.length > 0)
-        await client.send(new DeleteObjectsCommand({ Bucket, Delete: { Objects } }));
-    }
-  } catch (error) {
-    // An earlier removal can have failed after deleting it.
-    if (Object(error).name !== 'NoSuchBucket') throw error;
   }
 }

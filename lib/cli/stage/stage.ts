@@ -1,6 +1,7 @@
 /** Result types and cached lookups for the stage checks. */
 
 import { awsPartition } from '../../core/aws-partition.ts';
+import { urlOnEmulator } from '../../core/emulator-url.ts';
 import { printable } from '../../core/quote.ts';
 import { matches } from '../../http/push/allowed-targets.ts';
 import type { Account, Elements } from './account.ts';
@@ -142,6 +143,21 @@ export class Stage {
       .map(({ Condition }) => Condition?.ArnLike?.['AWS:SourceArn'] ?? '*');
   }
 
+  /** Asks IAM whether the role may take the action. Returns undefined if the role does not exist. */
+  async simulate(role: string, action: string, resource: string): Promise<Elements | undefined> {
+    const result = await this.account.query('iam', 'SimulatePrincipalPolicy', {
+      PolicySourceArn: role,
+      'ActionNames.member.1': action,
+      'ResourceArns.member.1': resource,
+    });
+    // LocalStack expands no wildcards, and reports every miss as a Deny without a list of statements.
+    const isBaseless =
+      result?.('EvalDecision')[0] === 'explicitDeny' && result('MatchedStatements').length === 0;
+    if (isBaseless && this.account.endpoint)
+      throw new Error(`the emulator cannot evaluate the policies of ${role}`);
+    return result;
+  }
+
   async logged(name: string, filterPattern?: string, startTime?: number): Promise<LogLine[]> {
     const filter = { logGroupName: `/aws/lambda/${name}`, filterPattern, startTime };
     const lines: LogLine[] = [];
@@ -166,7 +182,6 @@ export class Stage {
     return Environment.Variables[name];
   }
 
-  /** An emulator takes the first label of the host name as a path segment. */
   async url(
     name = 'api',
   ): Promise<{ readonly url: string; readonly isSigned: boolean } | undefined> {
@@ -176,8 +191,7 @@ export class Stage {
       `/2021-10-31/functions/${this.name}-${name}/url`,
     );
     if (found === undefined) return undefined;
-    const [label] = new URL(found.FunctionUrl).hostname.split('.');
-    const url = endpoint ? `${endpoint}/_aws/lambda-url/${label}` : found.FunctionUrl;
+    const url = endpoint ? urlOnEmulator(endpoint, found.FunctionUrl) : found.FunctionUrl;
     return { url, isSigned: found.AuthType === 'AWS_IAM' };
   }
 }

@@ -110,11 +110,7 @@ async function mayInvoke(stage: Stage, callers: readonly string[], name: string)
 async function refusal(stage: Stage, caller: string, name: string): Promise<Outcome | undefined> {
   const arn = stage.functionArn(name);
   const { Role } = (await stage.require(`${stage.name}-${caller}`)).Configuration;
-  const result = await stage.account.query('iam', 'SimulatePrincipalPolicy', {
-    PolicySourceArn: Role,
-    'ActionNames.member.1': 'lambda:InvokeFunction',
-    'ResourceArns.member.1': arn,
-  });
+  const result = await stage.simulate(Role, 'lambda:InvokeFunction', arn);
   if (result === undefined) return failed(`${Role} does not exist`, `create it again: ${REPAIR}`);
   const [decision] = result('EvalDecision');
   if (decision === 'allowed') return undefined;
