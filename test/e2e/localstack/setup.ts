@@ -1,15 +1,18 @@
-/** Serves DynamoDB from ministack and every other service from LocalStack. */
+/** Starts one LocalStack for the suite, and fails the run if it tried to download anything or to leave loopback. */
 import process from 'node:process';
-import { startEmulator } from '../../../scripts/local/emulator.ts';
 import { startLocalStack } from './localstack.ts';
 
 export async function setup(): Promise<() => Promise<void>> {
   const localstack = await startLocalStack();
-  const emulator = await startEmulator().catch(async (error) => {
-    await localstack.stop();
-    throw error;
-  });
   process.env['AWS_ENDPOINT_URL'] = localstack.url;
-  process.env['AWS_ENDPOINT_URL_DYNAMODB'] = emulator.url;
-  return async () => void (await Promise.all([localstack.stop(), emulator.stop()]));
+  // For the tests of LocalStack's S3. Deployed stages use LocalStack's DynamoDB.
+  process.env['AWS_ENDPOINT_URL_DYNAMODB'] = localstack.ministackUrl;
+  return async () => {
+    const refusals = localstack.refusals();
+    await localstack.stop();
+    if (refusals === '') return;
+    // Vitest only logs an error of the teardown.
+    process.exitCode = 1;
+    throw new Error(`LocalStack tried to:\n${refusals}`);
+  };
 }

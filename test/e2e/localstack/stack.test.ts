@@ -1,15 +1,20 @@
-/** A server on LocalStack's S3, and the stack in its CloudFormation. */
-// @module-tag turn-4
-import { readFileSync, writeFileSync } from 'node:fs';
+/** A server on LocalStack's S3, and the other ways to deploy in its CloudFormation. */
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   CloudFormationClient,
   CreateStackCommand,
-  DescribeStackResourcesCommand,
+  type CreateStackInput,
+  DescribeStacksCommand,
+  type Stack,
   waitUntilStackCreateComplete,
 } from '@aws-sdk/client-cloudformation';
+import { DescribeTableCommand, DynamoDBClient } from '@aws-sdk/client-dynamodb';
+import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import { Stack as CdkStack, Fn } from 'aws-cdk-lib';
 import { expect, test } from 'vitest';
-import { findStack, osls, ownerOf, removeStage } from '../../../scripts/local/deploy.ts';
+import { deployedUrlOnEmulator } from '../../../lib/cdk/emulator-url.ts';
+import { ownerOf, stackOutput } from '../../../scripts/local/deploy.ts';
 import { EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
 import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
@@ -35,65 +40,57 @@ test('a server passes the smoke test', async ({ onTestFinished }) => {
   });
 });
 
-/** Removes the resources of the services that are off, and replaces references to them by constants. */
-function withoutFunctionsAndTable(text: string) {
-  const { Resources } = JSON.parse(text);
-  const typeOf = (id) => Resources[id]?.Type ?? '';
-  const isOff = (id) => /^AWS::(?:Lambda|DynamoDB)::/.test(typeOf(id));
-  const arnOf = (id) =>
-    typeOf(id).includes('Lambda')
-      ? `arn:aws:lambda:us-east-1:000000000000:function:${id}`
-      : `arn:aws:dynamodb:us-east-1:000000000000:table/${id}`;
-  return JSON.parse(text, (key, value) => {
-    if (isOff(key) && value.Type) return undefined;
-    if (key === 'DependsOn') return [value].flat().filter((id) => !isOff(id));
-    if (typeof value === 'string')
-      return value.replace(/\$\{(\w+)[\w.]*\}/g, (all, id) => (isOff(id) ? arnOf(id) : all));
-    if (isOff(value?.Ref)) return value.Ref;
-    const [id] = [value?.['Fn::GetAtt']].flat().flatMap((part) => part?.split('.'));
-    return isOff(id) ? arnOf(id) : value;
-  });
+async function createStack(emulator: string, input: CreateStackInput): Promise<Stack> {
+  const client = new CloudFormationClient(ownerOf(emulator));
+  const stack = { StackName: input.StackName };
+  await client.send(new CreateStackCommand({ ...input, Capabilities: ['CAPABILITY_IAM'] }));
+  await waitUntilStackCreateComplete({ client, minDelay: 1, maxDelay: 1, maxWaitTime: 240 }, stack);
+  return (await client.send(new DescribeStacksCommand(stack))).Stacks[0];
 }
 
-test('CloudFormation creates the resources of varve template, except for functions and the table', async () => {
+test('CloudFormation creates the whole of varve template, with a table on demand', async () => {
   using folder = temporaryFolder();
-  await runScript(['lib/cli/varve.ts', 'template', `--out=${folder.path}`]).result;
-  const template = withoutFunctionsAndTable(
-    readFileSync(join(folder.path, 'template.json'), 'utf8'),
-  );
-  const client = new CloudFormationClient(ownerOf(endpoint));
-  const stack = { StackName: 'app' };
+  const flags = [`--out=${folder.path}`, '--stage=app', '--param=schedules=false'];
+  await runScript(['lib/cli/varve.ts', 'template', ...flags]).result;
+  const s3 = new S3Client({ ...ownerOf(endpoint), forcePathStyle: true });
+  await s3.send(new CreateBucketCommand({ Bucket: 'code' }));
+  for (const name of readdirSync(folder.path)) {
+    const Body = readFileSync(join(folder.path, name));
+    await s3.send(new PutObjectCommand({ Bucket: 'code', Key: `varve/${name}`, Body }));
+  }
 
-  await client.send(
-    new CreateStackCommand({
-      ...stack,
-      TemplateBody: JSON.stringify(template),
-      Parameters: [{ ParameterKey: 'CodeBucket', ParameterValue: 'code' }],
-      Capabilities: ['CAPABILITY_IAM'],
-    }),
-  );
-  await waitUntilStackCreateComplete({ client, minDelay: 1, maxDelay: 1, maxWaitTime: 90 }, stack);
+  const stack = await createStack(endpoint, {
+    StackName: 'app',
+    TemplateBody: readFileSync(join(folder.path, 'template.json'), 'utf8'),
+    Parameters: [{ ParameterKey: 'CodeBucket', ParameterValue: 'code' }],
+  });
 
-  const { StackResources } = await client.send(new DescribeStackResourcesCommand(stack));
-  const created = StackResources.filter(
-    ({ ResourceStatus }) => ResourceStatus === 'CREATE_COMPLETE',
+  const { Table } = await new DynamoDBClient(ownerOf(endpoint)).send(
+    new DescribeTableCommand({ TableName: stackOutput(stack, 'TableName') }),
   );
-  const required = Object.keys(template.Resources).filter(
-    (id) => !template.Resources[id].Condition,
-  );
-  expect(required).toContain('Bucket');
-  expect(created.map(({ LogicalResourceId }) => LogicalResourceId)).toEqual(
-    expect.arrayContaining(required),
-  );
+  expect(Table.BillingModeSummary.BillingMode).toBe('PAY_PER_REQUEST');
 });
 
-test('removing the local stage succeeds, although LocalStack has no ECR', async () => {
-  using folder = temporaryFolder();
-  writeFileSync(join(folder.path, 'serverless.yml'), 'service: varve\nprovider: { name: aws }\n');
-  await osls(['deploy'], endpoint, { service: folder.path });
-  expect(await findStack(endpoint)).toBeDefined();
+const ministack = process.env['AWS_ENDPOINT_URL_DYNAMODB'];
+const OWN_URL = 'http://id.lambda-url.us-east-1.localhost:4566/';
 
-  await removeStage(endpoint);
+test.each([
+  { name: 'LocalStack', emulator: endpoint, reported: OWN_URL, expected: OWN_URL },
+  {
+    name: 'ministack',
+    emulator: ministack,
+    reported: 'https://id.lambda-url.us-east-1.on.aws/',
+    expected: `${ministack}/_aws/lambda-url/id`,
+  },
+])("the construct's URL leads to $name", async ({ emulator, reported, expected }) => {
+  const Value = new CdkStack().resolve(deployedUrlOnEmulator(emulator, Fn.ref('Reported')));
+  const TemplateBody = JSON.stringify({
+    Parameters: { Reported: { Type: 'String', Default: reported } },
+    Resources: { Topic: { Type: 'AWS::SNS::Topic' } },
+    Outputs: { Url: { Value } },
+  });
 
-  expect(await findStack(endpoint)).toBeUndefined();
+  const stack = await createStack(emulator, { StackName: 'url', TemplateBody });
+
+  expect(stackOutput(stack, 'Url')).toBe(expected);
 });

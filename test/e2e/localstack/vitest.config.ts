@@ -7,6 +7,9 @@ export default defineConfig({
     include: ['test/e2e/localstack/*.test.ts', 'test/aws/emulator/objects.test.ts'],
     globalSetup: 'test/e2e/localstack/setup.ts',
     isolate: false,
+    // Each deployment builds dist/.
+    fileParallelism: false,
+    hookTimeout: 300_000,
     testTimeout: 300_000,
   },
 });
