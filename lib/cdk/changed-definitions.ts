@@ -126,7 +126,8 @@ function changedTarget(entry: Versions, { derived, isRollback }: Deployment): un
     after: keepsTimeout ? { ...after, timeout: before['timeout'] } : after,
   };
   if (changedFields(versions).length === 0) return undefined;
-  return isOwn ? merged({ ...versions, live }) : after;
+  // The import keeps a pause by itself, except that of a 410 from the previous URL.
+  return isOwn ? merged({ ...versions, live: { ...live, paused: undefined } }) : after;
 }
 
 function changedFields({ before, after }: Omit<Versions, 'live'>): string[] {

@@ -25,6 +25,7 @@ import {
 } from 'aws-cdk-lib/aws-lambda';
 import { CfnParameter } from 'aws-cdk-lib/aws-ssm';
 import { Construct } from 'constructs';
+import { warnOfNonFinite } from '../client/options.ts';
 import { parseScope } from '../core/access/permission.ts';
 import { parseDuration } from '../core/log/duration.ts';
 import { quotaAdvice } from '../core/push/invocations.ts';
@@ -112,6 +113,9 @@ export class VarveStage extends Construct {
       if (node !== this) return;
       this.#noteDeadEnds();
       this.#noteOtherAccounts();
+      warnOfNonFinite({ definitions: this.#definitions }, (message) =>
+        note(this, 'number', message),
+      );
     };
     Aspects.of(this).add({ visit }, { priority: AspectPriority.READONLY });
     this.acknowledge(this, { L1: 'Varve pins the Node.js version that it is tested on.' });
@@ -392,6 +396,7 @@ function note(
   id:
     | 'dead-letters'
     | 'first-deployment'
+    | 'number'
     | 'other-account'
     | 'start'
     | 'timeout'

@@ -2,6 +2,7 @@
 // @module-tag slow
 import process from 'node:process';
 import { expect, test } from 'vitest';
+import { queueReference, readGroup } from '../../lib/services/groups/load-group.ts';
 import { createStack, UPDATED } from './fake-stack.ts';
 
 const DOCUMENT = {
@@ -409,4 +410,22 @@ test('Q1 CDK3: max_attempts and dead_letter_queue are deployed as the settings t
 
   await stack.rollBack(raised, respelled);
   expect(await jobs()).toMatchObject({ delivery_limit: 19, dead_letter_routing_key: 'a' });
+});
+
+test.for([
+  ['a 410', { lastError: { atMs: 0, code: 'http_410' } }, false],
+  ['an operator', {}, true],
+])('CDK3 PU1: a new URL after the pause of %s', async ([, status, paused]) => {
+  const pushedTo = (path) => ({
+    queues: [{ name: 'q', push: { url: `https://shop.example/${path}` } }],
+  });
+  await using stack = createStack();
+  await stack.create(pushedTo('old'));
+  const { components } = stack.api;
+  const { entry } = await readGroup(components, queueReference('q'));
+  const target = { ...entry.push, paused: true };
+  await components.push.saveTarget(entry, { target, status, expected: entry.revision });
+
+  expect(await stack.update(pushedTo('new'), pushedTo('old'))).toBe('SUCCESS');
+  expect((await stack.api.call('GET /v1/queues/q/push')).json()).toMatchObject({ paused });
 });

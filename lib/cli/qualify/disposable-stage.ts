@@ -3,16 +3,11 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import {
-  CreateBucketCommand,
-  DeleteBucketCommand,
-  DeleteObjectsCommand,
-  ListObjectVersionsCommand,
-  PutObjectCommand,
-} from '@aws-sdk/client-s3';
+import { CreateBucketCommand, DeleteBucketCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { UsageError } from '../shared/arguments.ts';
 import { settingsOf, type TemplateOptions, writeTemplate } from '../shared/template.ts';
 import { serviceAddress } from '../stage/account.ts';
+import { emptyBucket } from '../stage/empty-bucket.ts';
 import { settledStatus } from '../stage/remove-stage.ts';
 import type { Stage } from '../stage/stage.ts';
 import { deleteScopes, scopedApiFor, scopedRole } from './scoped-role.ts';
@@ -155,15 +150,6 @@ export async function deleteStage(stage: Stage): Promise<void> {
 
 async function deleteBucket({ account: { s3 }, accountId }: Stage, Bucket: string): Promise<void> {
   const own = { Bucket, ExpectedBucketOwner: accountId };
-  for (;;) {
-    const { Versions = [], DeleteMarkers = [] } = await s3.send(new ListObjectVersionsCommand(own));
-    const Objects = [...Versions, ...DeleteMarkers].map(({ Key, VersionId }) => ({
-      Key,
-      VersionId,
-    }));
-    if (Objects.length === 0) break;
-    const { Errors } = await s3.send(new DeleteObjectsCommand({ ...own, Delete: { Objects } }));
-    if (Errors?.[0]) throw new Error(`cannot empty ${Bucket}: ${Errors[0].Message}`);
-  }
+  await emptyBucket(s3, own, 'versioned');
   await s3.send(new DeleteBucketCommand(own));
 }
