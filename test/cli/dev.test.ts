@@ -180,7 +180,7 @@ describe('varve dev', { tags: 'slow', timeout: 90_000 }, () => {
     });
 
     await prints('[env/dotenv] returned "mine,7,gap"');
-    await prints('[env/node] returned "mine,,gap"');
+    await prints('[env/node] returned "mine,7,gap"');
     await prints('[env/none] returned "shared,7,gap"');
     await prints('[env/none] .env.local was not read');
     await prints('[env/lazy] returned "free"');

@@ -1,6 +1,6 @@
 /**
- * Gives a handler the variables of `.env`. A loader replaces no variable that is set, so they are withdrawn when the
- * handler reads such a file itself, and fill the gaps afterwards (SPEC DV1).
+ * Gives a handler the variables of `.env`. A loader replaces no variable that is set, so those that the
+ * handler's own loader may set differently are withdrawn, and fill the gaps afterwards (SPEC DV1).
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -9,11 +9,36 @@ import process from 'node:process';
 import { parse } from 'dotenv';
 
 /** Such as `.env`, `.env.local` or `test.env`, but no module or template. */
-const ENV_FILE_NAME = /\.env$|^\.env[.-](?!(?:.*\.)?(?:[cm]?[jt]s|json|example)$)/;
+const ENV_FILE_NAME =
+  /\.env$|^\.env[.-](?!(?:.*\.)?(?:[cm]?[jt]s|json|example|sample|template|dist|schema)$)/;
+
+function hasReference(value: string, values: object = {}): boolean {
+  const names = value.match(/(?<=\$)\w+/g) ?? [];
+  return value.includes('${') || names.some((name) => name in values || name in process.env);
+}
 
 /** `.env` is also a usual name for the folder of a Python environment. */
 function isFile(path: fs.PathLike): boolean {
   return fs.existsSync(path) && fs.statSync(path).isFile();
+}
+
+/** Taken before it is observed. */
+const { readFileSync } = fs;
+
+function valuesOf(path: fs.PathLike): Readonly<Record<string, string>> | undefined {
+  if (!isFile(path)) return undefined;
+  const bytes = readFileSync(path);
+  // PowerShell redirects output as UTF-16. The decoder also removes a byte order mark.
+  return parse(new TextDecoder(bytes[0] === 255 ? 'utf-16le' : 'utf-8').decode(bytes));
+}
+
+/** The handler's own read reports an unreadable file. */
+function valuesIfReadable(path: fs.PathLike): Readonly<Record<string, string>> | undefined {
+  try {
+    return valuesOf(path);
+  } catch {
+    return undefined;
+  }
 }
 
 export class EnvFile {
@@ -25,19 +50,30 @@ export class EnvFile {
 
   constructor(path: string) {
     this.#path = path;
-    if (!isFile(path)) return;
-    const bytes = fs.readFileSync(path);
-    // PowerShell redirects output as UTF-16. The decoder also removes a byte order mark.
-    this.#values = parse(new TextDecoder(bytes[0] === 255 ? 'utf-16le' : 'utf-8').decode(bytes));
+    this.#values = valuesOf(path);
   }
 
   fillGaps(): void {
     if (this.#isFilled) return;
     this.#isFilled = true;
-    for (const [name, value] of Object.entries(this.#values ?? {})) {
+    for (const [name, parsed] of Object.entries(this.#values ?? {})) {
       if (process.env[name] !== undefined) continue;
+      // dotenv finds a carriage return in a path such as "C:\repo", which Node's parser keeps whole.
+      const value = parsed.replace(/\r(?!\n)/g, '\\r');
       process.env[name] = value;
       this.#added.set(name, value);
+    }
+  }
+
+  /** Withdraws what a loader may override or expand, because some look at the variables before they read a file. */
+  withdrawContested(): void {
+    const mode = process.env['NODE_ENV'] ?? 'development';
+    const overrides = ['local', mode, `${mode}.local`].map((suffix) =>
+      valuesIfReadable(`${this.#path}.${suffix}`),
+    );
+    for (const [name, value] of this.#added) {
+      const isOverridden = overrides.some((values) => (values?.[name] ?? value) !== value);
+      if (isOverridden || hasReference(value, this.#values)) this.#withdraw(name);
     }
   }
 
@@ -66,11 +102,21 @@ export class EnvFile {
   }
 
   #yieldTo(path: fs.PathLike): void {
-    if (!isFile(path)) return;
-    this.#readByHandler.add(basename(String(path)));
-    for (const [name, value] of this.#added)
-      if (process.env[name] === value) delete process.env[name];
-    this.#added.clear();
+    const values = valuesIfReadable(path);
+    if (!values) return;
+    const file = basename(String(path));
+    this.#readByHandler.add(file);
+    if (file === basename(this.#path)) this.withdrawContested();
+    for (const [name, value] of Object.entries(values)) {
+      // An equal value stays, and now counts as the loader's.
+      if (this.#added.get(name) === value) this.#added.delete(name);
+      else this.#withdraw(name);
+    }
+  }
+
+  #withdraw(name: string): void {
+    if (process.env[name] === this.#added.get(name)) delete process.env[name];
+    this.#added.delete(name);
     this.#isFilled = false;
   }
 }

@@ -53,7 +53,8 @@ Reflect.deleteProperty(process, 'send');
 async function load({ file, source, handler, envFile, hasLoader, imports }: Load): Promise<void> {
   variables = new EnvFile(envFile);
   variables.watchLoaders();
-  if (!hasLoader) variables.fillGaps();
+  variables.fillGaps();
+  if (hasLoader) variables.withdrawContested();
   const { href } = pathToFileURL(file);
   Object.assign(globalThis, {
     require: createRequire(file),
