@@ -50,12 +50,11 @@ function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]';
 }
 
-/** Adds the cause, because a message such as "fetch failed" says little. */
+/** Programs select dead messages by their exact reason, so an error's cause is not added. */
 function reasonOf(thrown: unknown): string {
-  const { message, cause } = Object(thrown);
-  const reason = String(message || (isError(thrown) ? thrown.name : thrown));
-  const detail: unknown = cause?.message || cause?.code || cause;
-  return typeof detail === 'string' && !reason.includes(detail) ? `${reason} (${detail})` : reason;
+  if (isError(thrown)) return String(thrown.message || thrown.name);
+  const text = String(thrown);
+  return text.startsWith('[object ') ? String(Object(thrown).message || text) : text;
 }
 
 /** Never throws, whatever a handler threw. */

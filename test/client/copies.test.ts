@@ -40,9 +40,8 @@ test('LR12: the classes of another bundle count as the client’s own', async ()
 
 test.each([
   ['declined', { message: 'declined', code: 402 }],
-  ['fetch failed (reset)', new TypeError('fetch failed', { cause: new Error('reset') })],
-  ['failed (ECONNREFUSED)', new Error('failed', { cause: { message: '', code: 'ECONNREFUSED' } })],
-  ['failed: reset', { message: 'failed: reset', cause: 'reset' }],
+  ['fetch failed', new TypeError('fetch failed', { cause: new Error('reset') })],
+  ['E402', { message: 'declined', toString: () => 'E402' }],
 ])('LR12: a thrown object has the reason %j', (reason, thrown) => {
   expect(rejectionOf(thrown).reason).toBe(reason);
 });
