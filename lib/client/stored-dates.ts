@@ -40,7 +40,7 @@ export function validateStored(
   input: unknown,
   parse: () => unknown,
 ): Validation {
-  const attempts = attemptsOf(input, parse);
+  const attempts = attemptsOf(input, parse, Object(validator).vendor === 'arktype');
   const run = (step: IteratorResult<unknown, Result>): Validation => {
     if (step.done) return step.value;
     const result = validator.validate(step.value);
@@ -50,21 +50,31 @@ export function validateStored(
   return run(attempts.next());
 }
 
-function* attemptsOf(input: unknown, parse: () => unknown): Attempts {
+/** ArkType can choose a union's branch by a date's type, and then it `blamesSiblings` of that date. */
+function* attemptsOf(input: unknown, parse: () => unknown, blamesSiblings: boolean): Attempts {
   const restored = new Set<string>();
-  const restoring = (fields?: ReadonlySet<string>) =>
-    withDates(parse(), ROOT, ({ path, field }) => restored.has(path) || fields?.has(field));
+  const restoring = (isChosen?: (place: Place) => boolean) =>
+    withDates(parse(), ROOT, (place) => restored.has(place.path) || isChosen?.(place));
   let result = yield input;
   for (let round = 0; result.issues; round++) {
-    const faults = new Set(result.issues.map((issue) => keysOf(issue).map(pathStep).join('')));
+    const keys = result.issues.map(keysOf);
+    const faults = new Set(keys.map(pathOf));
+    const scopes = blamesSiblings ? new Set(keys.map((one) => pathOf(one.slice(0, -1)))) : faults;
     const suspects: Place[] = [];
     withDates(parse(), ROOT, (place) => {
-      if (!restored.has(place.path) && isWithin(place, faults)) suspects.push(place);
+      if (!restored.has(place.path) && isWithin(place, scopes)) suspects.push(place);
       return false;
     });
     const named = suspects.filter(({ path }) => faults.has(path));
-    if (named.length === 0 || round === ROUNDS_MAX)
-      return yield* combinationsOf(suspects, restoring, result);
+    if (named.length === 0 || round === ROUNDS_MAX) {
+      const inScope = (fields: ReadonlySet<string>) =>
+        restoring((place) => fields.has(place.field) && isWithin(place, scopes));
+      const scoped = yield* combinationsOf(suspects, inScope, result);
+      if (!scoped.issues || scopes.has(ROOT.path)) return scoped;
+      // A validator that stops at its first issue names only one element of an array.
+      const anywhere = (fields: ReadonlySet<string>) => restoring(({ field }) => fields.has(field));
+      return yield* combinationsOf(suspects, anywhere, result);
+    }
     for (const { path } of named) restored.add(path);
     result = yield restoring();
   }
@@ -85,6 +95,10 @@ function* combinationsOf(
     if (!result.issues) return result;
   }
   return failure;
+}
+
+function pathOf(keys: readonly string[]): string {
+  return keys.map(pathStep).join('');
 }
 
 function pathStep(key: string): string {
