@@ -1,56 +1,27 @@
-import { globSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import process from 'node:process';
 import { configDefaults, defineConfig } from 'vitest/config';
+import { OWN_SUITES, QUICK_FILES } from './test/suites/suites.ts';
 import { SHARED_OPTIONS } from './test/support/vitest-options.ts';
 
-/** Suites with their own config and npm script. */
-const OTHER_SUITES = [
-  'test/aws/emulator/**',
-  'test/e2e/*/*.test.ts',
-  'test/e2e/deployed/**',
-  'test/simulation/long/**',
-];
+/** They change globals or start many threads. */
+const ISOLATED = ['test/functions/**/*.test.ts', 'test/contract/thread-*.test.ts'];
+/** `vi.mock` needs Vite's module runner and a fresh module cache. */
+const MOCKING = ['test/aws/shared/table-layout.test.ts'];
+/** A worker's heap grows with each file, and a large one slows down every later test, so these get their own workers. */
+const COSTLY = ['test/**/*.{slow,full}.test.ts', 'test/{combinations,services}/**/*.test.ts'];
 
-/**
- * A file belongs to the first project that matches it. Files of one project share workers, which saves loading the
- * modules again. Separate projects bound each worker's heap, because a large one slows down every later test.
- */
+/** A file belongs to the first project that matches it. `npm test` runs `quick`, and `npm run test:slow` the others. */
 const PROJECTS = [
-  {
-    // `vi.mock` needs Vite's module runner and a fresh module cache.
-    name: 'mocking',
-    include: ['test/aws/shared/table-layout.test.ts'],
-    isolate: true,
-    experimental: {},
-  },
-  {
-    // These change globals or start many threads. The contracts are also the longest files, so they should start early.
-    name: 'isolated',
-    include: ['test/functions/**/*.test.ts', 'test/contract/*.test.ts'],
-    isolate: true,
-  },
-  // Projects run in the order of their names, and the full run's longest file should start first.
-  { name: 'combinations', include: ['test/combinations/*.test.ts'] },
-  { name: 'conformance', include: ['test/conformance/**/*.test.ts'] },
-  { name: 'stores', include: ['test/{aws,embedded,format,upgrade}/**/*.test.ts'] },
-  { name: 'unit', include: ['test/**/*.test.ts'] },
+  { name: 'mocking', include: MOCKING, isolate: true, experimental: {} },
+  { name: 'isolated', include: ISOLATED, isolate: true },
+  { name: 'costly', include: COSTLY },
+  { name: 'quick', include: QUICK_FILES, testTimeout: 60_000 },
+  { name: 'other', include: ['test/**/*.test.ts'] },
 ];
 
-/** Vitest would load these files only to skip all of their tests. */
-function filteredOutFiles(): string[] {
-  const filesWhere = (matches: (source: string) => boolean) =>
-    globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter((file) =>
-      matches(readFileSync(join(import.meta.dirname, file), 'utf8')),
-    );
-  if (process.argv.includes('--tags-filter=!slow'))
-    return filesWhere((source) => source.includes('@module-tag slow'));
-  if (process.argv.includes('--tags-filter=slow'))
-    return filesWhere((source) => !/slow/i.test(source));
-  return [];
-}
-
-const EXCLUDED = [...configDefaults.exclude, ...OTHER_SUITES, ...filteredOutFiles()];
+const EXCLUDED = [
+  ...configDefaults.exclude,
+  ...Object.values(OWN_SUITES).map((folder) => `${folder}/**`),
+];
 
 export default defineConfig({
   test: {

@@ -1,4 +1,4 @@
-# LocalStack for `npm run local`. This file has never been run: see "What was tested where" in test/README.md.
+# LocalStack for `npm run local`. This file has never been run: see "What was tested where" in docs/internals/testing.md.
 name: varve-localstack
 
 services:

@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
   workflow_dispatch:
     inputs:
       full:
@@ -18,7 +20,7 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  lane:
+  checks:
     runs-on: ubuntu-latest
     # .ci/run needs root on Debian. Node 20 is the oldest that Varve supports.
     container:
@@ -26,31 +28,22 @@ jobs:
       # The durability tests mount small disks and trace system calls.
       options: --init --cap-add SYS_ADMIN --cap-add SYS_PTRACE --security-opt apparmor=unconfined
     timeout-minutes: 180
-    strategy:
-      fail-fast: false
-      matrix:
-        lane: [unit, emulator, server, idle]
     steps:
       - uses: actions/checkout@v5
         with:
           # The upgrade tests run earlier releases.
           fetch-depth: 0
           persist-credentials: false
-      - if: matrix.lane == 'server'
-        uses: actions/setup-go@v6
+      - uses: actions/setup-go@v6
         with:
           go-version-file: examples/signed-go/go.mod
           cache: false
       # Provides the Python of LocalStack.
-      - if: matrix.lane == 'idle'
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
       - name: Prepare the container
         run: |
           chown -R root: "$GITHUB_WORKSPACE" "$HOME"
           apt-get update -q
           apt-get install -y -q --no-install-recommends jq python3-venv
           npm install --global npm@11
-      # The whole sweep would outlast the job.
-      - if: inputs.full
-        run: printf '%s\n' VARVE_TEST_FULL=1 VARVE_SIM_SEEDS=200 >> "$GITHUB_ENV"
-      - run: bash .ci/run ${{ matrix.lane }}
+      - run: ${{ (inputs.full || github.event_name == 'schedule') && 'npm run test:full' || 'bash .ci/run' }}

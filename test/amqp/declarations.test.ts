@@ -173,9 +173,7 @@ test('L2: over AMQP, a fractional x-delay is truncated and a void one is no dela
   expect(await drain(ch, 'q')).toBe('l');
 });
 
-test('X11: an AMQP message can have more than 500 destinations', { tags: 'slow' }, async ({
-  ch,
-}) => {
+test('X11: an AMQP message can have more than 500 destinations', async ({ ch }) => {
   const names = numbers(501);
   await ch.assertExchange('all', 'fanout');
   await bindQueues(ch, 'all', names);
@@ -183,9 +181,10 @@ test('X11: an AMQP message can have more than 500 destinations', { tags: 'slow' 
   expect(await drainAll(ch, names)).toEqual(names.map(() => 'm'));
 });
 
-test('X11: delayed messages with few and with more than 500 destinations keep their order', {
-  tags: 'slow',
-}, async ({ api, ch }) => {
+test('X11: delayed messages with few and with more than 500 destinations keep their order', async ({
+  api,
+  ch,
+}) => {
   await ch.assertExchange('d', 'x-delayed-message', { arguments: { 'x-delayed-type': 'direct' } });
   await bindQueues(ch, 'd', numbers(501));
   await ch.assertQueue('q');

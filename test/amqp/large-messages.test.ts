@@ -1,5 +1,4 @@
 /** Messages over 1 MiB, which only AMQP can publish and only queues can hold. */
-// @module-tag sampled
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { UploadTurns } from '../../lib/gateways/shared/upload-turns.ts';
@@ -28,9 +27,7 @@ async function start(api) {
 }
 
 describe.each(['embedded', 'aws'])('%s', (store) => {
-  test('AM19: the largest message is delayed, packed, received and dead-lettered', {
-    tags: 'slow',
-  }, async () => {
+  test('AM19: the largest message is delayed, packed, received and dead-lettered', async () => {
     const { api, ch } = await start(runningApi({ store }));
     const largest = randomBytes(16 * MIB);
     await ch.assertQueue('dead');
@@ -157,9 +154,7 @@ test('AM19 AM4: a large message that is refused as immediate gives up its turn',
   expect(await send(ch, 'q', [LARGE])).toEqual([true]);
 });
 
-test('AM19: connections take turns at uploading, also with interleaved channels and transactions', {
-  tags: 'slow',
-}, async () => {
+test('AM19: connections take turns at uploading, also with interleaved channels and transactions', async () => {
   const { broker, ch } = await start(runningApi());
   const upload = async () => {
     const first = await broker.open();

@@ -1,5 +1,4 @@
 /** Length limits, expiry and timeouts of queues that are declared over AMQP. */
-// @module-tag slow
 import { test as base, expect, onTestFinished } from 'vitest';
 import {
   bodies,

@@ -125,9 +125,10 @@ test('AM4: an unsupported method closes the channel, or in the rabbitmq dialect 
   }
 });
 
-test('AM17: damaged sessions cause no internal error and leave no consumer', {
-  tags: 'slow',
-}, async ({ broker, ch }) => {
+test('AM17: damaged sessions cause no internal error and leave no consumer', async ({
+  broker,
+  ch,
+}) => {
   const chance = new Chance(1);
   await ch.assertQueue('q');
   const fields = {
@@ -205,10 +206,7 @@ test('AM3: transactions defer publishes and acks', async ({ broker, ch }) => {
   socket.destroy();
 });
 
-test('AM16: a client that stops reading gets no more deliveries', { tags: 'slow' }, async ({
-  broker,
-  ch,
-}) => {
+test('AM16: a client that stops reading gets no more deliveries', async ({ broker, ch }) => {
   await ch.assertQueue('q');
   const { call, socket } = await rawClient(broker);
   await call(
@@ -236,9 +234,10 @@ test('AM11: a publish that fails while the client closes is reported', async ({
   expect(api.errors.splice(0)).toHaveLength(1);
 });
 
-test('AM16, MG5: a slow store pauses reading without ending the connection', {
-  tags: 'slow',
-}, async ({ api, ch }) => {
+test('AM16, MG5: a slow store pauses reading without ending the connection', async ({
+  api,
+  ch,
+}) => {
   const directory = new Set();
   const broker = await startBroker(api, { directory });
   const states = () => [...directory].map((describe) => connectionJson(describe(), {}).state);

@@ -25,7 +25,7 @@ test('AM3 AM6: standard exchanges route, and bindings are shared with HTTP', asy
   expect(await drain(ch, 'q')).toBe('c');
 });
 
-test('AM4: reply codes', { tags: 'slow' }, async ({ broker, ch }) => {
+test('AM4: reply codes', async ({ broker, ch }) => {
   await ch.assertQueue('q');
   await ch.assertQueue('mine', { exclusive: true });
   await consume(ch, (await ch.assertQueue('busy')).queue);
@@ -104,7 +104,7 @@ test('AM10: only the messages before an invalid one are stored and confirmed', a
   expect(await drain(await broker.open(), 'q')).toBe('abc');
 });
 
-test('AM10: bursts may exceed the limits of one request', { tags: 'slow' }, async ({ ch }) => {
+test('AM10: bursts may exceed the limits of one request', async ({ ch }) => {
   const deduplicating = {
     arguments: {
       'x-message-deduplication': true,

@@ -74,9 +74,10 @@ test('AM13: closing a channel requeues in place, but cancel and purge do not tou
   ]);
 });
 
-test('AM13: deliveries have no deadline, and a consumer without credit keeps its queue', {
-  tags: 'slow',
-}, async ({ api, ch }) => {
+test('AM13: deliveries have no deadline, and a consumer without credit keeps its queue', async ({
+  api,
+  ch,
+}) => {
   await ch.assertQueue('q', { expires: 20_000 });
   await ch.prefetch(70);
   const worker = await consume(ch, 'q');
@@ -97,11 +98,7 @@ test('AM13: a lost lease closes the channel', async ({ api, broker, ch }) => {
   expect(await drain(await broker.open(), 'q')).toBe('a');
 });
 
-test('AM13: scattered acks and requeues settle each message once', { tags: 'slow' }, async ({
-  api,
-  broker,
-  ch,
-}) => {
+test('AM13: scattered acks and requeues settle each message once', async ({ api, broker, ch }) => {
   await ch.assertQueue('q');
   const done = [];
   for (const prefetch of [7, 100, 0]) {
@@ -214,9 +211,10 @@ test('AM5 AM9: delivery limits, rejections and expirations dead-letter with x-de
   );
 });
 
-test('AM13: many claims are requeued in few writes, and count towards the delivery limit', {
-  tags: 'slow',
-}, async ({ api, ch }) => {
+test('AM13: many claims are requeued in few writes, and count towards the delivery limit', async ({
+  api,
+  ch,
+}) => {
   await ch.assertQueue('q', { arguments: { 'x-delivery-limit': 1 } });
   await send(ch, 'q', numbers(70));
   const writes = vi.spyOn(api.components.groups, 'change');
@@ -229,9 +227,10 @@ test('AM13: many claims are requeued in few writes, and count towards the delive
   }
 });
 
-test('AM13: deliveries that arrive one by one share claims, and still settle one by one', {
-  tags: 'slow',
-}, async ({ api, ch }) => {
+test('AM13: deliveries that arrive one by one share claims, and still settle one by one', async ({
+  api,
+  ch,
+}) => {
   await ch.assertQueue('q', { arguments: { 'x-delivery-limit': 5 } });
   await send(ch, 'q', numbers(100));
   const getEach = async (count) => {

@@ -1,5 +1,4 @@
 /** Each row of the field tables against AMQP declarations, imports and policies. A new setting needs a sample here. */
-// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { exchangeArguments } from '../../lib/core/amqp/declarations.ts';
 import { ARGUMENT_FIELDS, EXCHANGE_FIELDS } from '../../lib/core/exchanges/parse-exchange.ts';

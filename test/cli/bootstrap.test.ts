@@ -87,7 +87,7 @@ test('a linked node_modules with the locked versions is used as it is', () => {
   expect(lstatSync(checkout.at('clone/node_modules')).isSymbolicLink()).toBe(true);
 });
 
-describe('an installation deletes nothing outside the checkout', { tags: 'slow' }, () => {
+describe('an installation deletes nothing outside the checkout', () => {
   const LAYOUTS = {
     'a linked node_modules': ({ at }) => symlinkSync('../node_modules', at('clone/node_modules')),
     'a broken link': ({ at }) => symlinkSync('../absent', at('clone/node_modules')),

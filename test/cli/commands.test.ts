@@ -56,9 +56,7 @@ describe('publish', () => {
     );
   });
 
-  test('sends a gzipped file in batches, with progress on a terminal', {
-    tags: 'slow',
-  }, async () => {
+  test('sends a gzipped file in batches, with progress on a terminal', async () => {
     const result = await varve(
       `publish big --create -f ${file('a.jsonl.gz', gzipSync(numbers(10_001)))}`,
       { isTTY: true },
@@ -213,7 +211,7 @@ test.for([
   ['jobs', 'streams create jobs', { stream: 'jobs' }],
   ['found', 'super-streams create found --partitions 2', { superStream: 'found' }],
   ['parts --super-stream', 'super-streams create parts --partitions 2', { superStream: 'parts' }],
-])('groups of %s', { tags: 'slow' }, async ([target, create, source]) => {
+])('groups of %s', async ([target, create, source]) => {
   await ok(create);
   await ok(`publish ${target} -k k a b c`);
   await ok(`groups create ${target} g --max-attempts 1`);
@@ -255,9 +253,7 @@ test('trace finds a key in each partition of a super stream with binding keys', 
   );
 });
 
-test('queues redrive suggests --groups, and feeds a full queue as it gets room', {
-  tags: 'slow',
-}, async () => {
+test('queues redrive suggests --groups, and feeds a full queue as it gets room', async () => {
   const client = connect({ url });
   await ok('queues create unpaid');
   await ok('publish bills --create a b c d e f g');
@@ -327,9 +323,7 @@ test('a seek asks first on a terminal', async () => {
   expect((await seek('y\n')).out).toContain('lag is now 0');
 });
 
-test('finds out that a name is a queue, and explains errors with commands', {
-  tags: 'slow',
-}, async () => {
+test('finds out that a name is a queue, and explains errors with commands', async () => {
   await ok('queues create emails');
   await ok('streams create flights --max-age 30D');
   await ok('exchanges create shop');
@@ -360,9 +354,7 @@ test('finds out that a name is a queue, and explains errors with commands', {
   }
 });
 
-test('status merges partitions, labels dead-letter queues and checks for stuck work', {
-  tags: 'slow',
-}, async () => {
+test('status merges partitions, labels dead-letter queues and checks for stuck work', async () => {
   await ok('super-streams create st-clicks --partitions 3');
   await ok('groups create st-clicks count');
   await ok('publish st-clicks -k a x y');
@@ -413,9 +405,7 @@ test.for([
   expect(await varve(command)).toEqual({ code, out: '', err: expect.stringContaining(text) });
 });
 
-test('sends a token or a signature, and distinguishes denial from an outage', {
-  tags: 'slow',
-}, async () => {
+test('sends a token or a signature, and distinguishes denial from an outage', async () => {
   const seen = [];
   const server = createServer(({ headers }, response) => {
     seen.push(headers.authorization);
@@ -455,7 +445,7 @@ test.for(['serve', 'backup', 'audit', 'deploy', 'publish', 'tail', 'groups', 'gr
   },
 );
 
-test('varve/server explains a failed start', { tags: 'slow' }, async () => {
+test('varve/server explains a failed start', async () => {
   await expect(startServer({ port: Number(new URL(url).port) })).rejects.toThrow(
     /did not start.*in use/,
   );
@@ -482,7 +472,7 @@ test('IN8: read decodes charsets and escapes line separators', async () => {
   expect(await ok('read charsets --json')).toMatch(/"text":"hé\\u2028"\}\n.*"text":"é"\}$/);
 });
 
-test('queues: create, publish, inspect and remove', { tags: 'slow' }, async () => {
+test('queues: create, publish, inspect and remove', async () => {
   await ok('queues create tasks --max-priority 3 --message-ttl 1h');
   await ok('publish tasks --queue low lower');
   await ok('publish tasks --queue --priority 2 --expiration 10m high');

@@ -143,9 +143,8 @@ test.for(['', ' '])(
   (padding) => expectEveryCharacter({ ...PLAIN, padding }),
 );
 
-test('any character can start and end a value and a name in every layout', { tags: 'slow' }, () =>
-  fc.assert(fc.asyncProperty(layouts, expectEveryCharacter), { numRuns: runs(90) }),
-);
+test('any character can start and end a value and a name in every layout', () =>
+  fc.assert(fc.asyncProperty(layouts, expectEveryCharacter), { numRuns: runs(90) }));
 
 test('any character can start the first name', async () => {
   for (const one of UNICODE)

@@ -1,4 +1,3 @@
-// @module-tag slow
 /** What the commands say about dead letters that lead nowhere. */
 import { expect, onTestFinished, test } from 'vitest';
 import { startServer } from '../../lib/cli/start-server.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 /** What the client and the commands say about a cache that forgets early. */
 import { expect, onTestFinished, test } from 'vitest';
 import { startServer } from '../../lib/cli/start-server.ts';

@@ -38,7 +38,7 @@ function dev(url, command, files) {
   return { save, ended, stop, prints, stdout };
 }
 
-describe('varve dev', { tags: 'slow', timeout: 90_000 }, () => {
+describe('varve dev', { timeout: 90_000 }, () => {
   let [url, varve] = ['', undefined];
   beforeAll(async () => {
     const server = await startServer();

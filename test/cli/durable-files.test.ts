@@ -30,9 +30,7 @@ test.for(['users add shop --scope read:*/a --password-stdin', 'token keygen --ke
   },
 );
 
-test('FD8: varve token keygen syncs every file and folder that it creates', {
-  tags: 'slow',
-}, async () => {
+test('FD8: varve token keygen syncs every file and folder that it creates', async () => {
   using folder = temporaryFolder();
   const synced = new Set();
   onSync((stats) => synced.add(stats.ino));

@@ -1,5 +1,4 @@
 /** No command or log line passes on a control character. The commands are read from the help. */
-// @module-tag sampled
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -124,24 +123,18 @@ test.each(COMMANDS.filter(([name]) => /^(?:export|apply)$| (?:list|info|create|s
   },
 );
 
-test.each(Object.entries(OWN_ARGUMENTS))(
-  'A16: varve %s escapes its input',
-  { tags: 'slow' },
-  async (name, args) => {
-    const path = temporaryPath('users.json');
-    writeFileSync(path, usersText({ shop: `read:*/${TEXT}` }));
+test.each(Object.entries(OWN_ARGUMENTS))('A16: varve %s escapes its input', async (name, args) => {
+  const path = temporaryPath('users.json');
+  writeFileSync(path, usersText({ shop: `read:*/${TEXT}` }));
 
-    const { output } = await runScript(['lib/cli/varve.ts', name, ...args(path)], {
-      VARVE_URL: `${url}/refused`,
-    }).result;
+  const { output } = await runScript(['lib/cli/varve.ts', name, ...args(path)], {
+    VARVE_URL: `${url}/refused`,
+  }).result;
 
-    expectEscaped(output);
-  },
-);
+  expectEscaped(output);
+});
 
-test('A16: the audit log is escaped, and raw bodies are exact except on a terminal', {
-  tags: 'slow',
-}, async () => {
+test('A16: the audit log is escaped, and raw bodies are exact except on a terminal', async () => {
   const users = temporaryPath('users.json');
   writeFileSync(users, usersText({ shop: 'configure:*/* write:*/* read:*/*', 'a\u2028z': '' }));
   const varve = await startServerProcess({ data: `${users}-data`, flags: ['--users', users] });

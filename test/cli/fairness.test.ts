@@ -1,4 +1,3 @@
-// @module-tag slow
 /** Fair delivery through the commands and the client. */
 import { expect, onTestFinished, test } from 'vitest';
 import { startServer } from '../../lib/cli/start-server.ts';

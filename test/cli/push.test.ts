@@ -1,5 +1,4 @@
 /** `varve push`, and the client methods behind it, against a server and a receiver. */
-// @module-tag slow
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';

@@ -5,9 +5,9 @@ import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
 import { runCli } from '../support/cli.ts';
 
-test('SC1: the command and the client manage schedules, and the server runs them', {
-  tags: 'slow',
-}, async ({ onTestFinished }) => {
+test('SC1: the command and the client manage schedules, and the server runs them', async ({
+  onTestFinished,
+}) => {
   const { url, close } = await startServer();
   onTestFinished(close);
   const varve = async (command) =>
@@ -42,9 +42,7 @@ test('SC1: the command and the client manage schedules, and the server runs them
   expect(await varve('list --json')).toBe('[]');
 });
 
-test('SC2: the command keeps a pause, and prints each warning once', { tags: 'slow' }, async ({
-  onTestFinished,
-}) => {
+test('SC2: the command keeps a pause, and prints each warning once', async ({ onTestFinished }) => {
   const { url, close } = await startServer();
   onTestFinished(close);
   const varve = (...words) => runCli(words, { env: { VARVE_URL: url } });

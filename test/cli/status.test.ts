@@ -8,7 +8,7 @@ import { runCli } from '../support/cli.ts';
 import { startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
-test('MT26 MT28: dropped publishes and groups have their rows', { tags: 'slow' }, async () => {
+test('MT26 MT28: dropped publishes and groups have their rows', async () => {
   using folder = temporaryFolder();
   const server = await startServerProcess({ data: folder.path, flags: ['--mqtt-port=0'] });
   await using _ = { [Symbol.asyncDispose]: () => server.end() };
@@ -25,7 +25,6 @@ test('MT26 MT28: dropped publishes and groups have their rows', { tags: 'slow' }
 
 test.each(['settings', 'state'])(
   'S20: a queue with damaged %s is named, and delays no other',
-  { tags: 'slow' },
   async (column) => {
     const folder = temporaryFolder();
     onTestFinished(() => folder[Symbol.dispose]());

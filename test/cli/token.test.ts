@@ -17,7 +17,7 @@ async function token(line, env) {
   return { code, ...output };
 }
 
-test('tokens carry their scopes, survive a key rotation and expire', { tags: 'slow' }, async () => {
+test('tokens carry their scopes, survive a key rotation and expire', async () => {
   using folder = temporaryFolder();
   const env = { VARVE_KEYS: `${folder.path}/keys`, VARVE_RESOURCE_SERVER_ID: 'log' };
   const settings = JSON.parse((await token('keygen --json', env)).stdout);

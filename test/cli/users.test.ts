@@ -95,9 +95,7 @@ test('A14: import keeps the passwords, skips guest and lists what it leaves out'
   expect(stored()[2].scopes).toEqual(['write:*/a*']);
 });
 
-test('A7 A12 AM2: a server accepts a user over both protocols until it is removed', {
-  tags: 'slow',
-}, async () => {
+test('A7 A12 AM2: a server accepts a user over both protocols until it is removed', async () => {
   const { path, users } = setUp();
   await users('add shop --scope configure:prod/q --password-stdin', 'p@ss');
   const server = await startServerProcess({

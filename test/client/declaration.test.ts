@@ -1,5 +1,4 @@
 /** A description can be declared again, and a message means the same in every method. */
-// @module-tag slow
 import { describe, expect } from 'vitest';
 import { declarationOf } from '../../lib/client/declaration.ts';
 import { pushEvent } from '../../lib/testing.ts';

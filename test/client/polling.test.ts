@@ -1,5 +1,4 @@
 /** The client against the Lambda app on an in-memory table and bucket, in virtual time. */
-// @module-tag sampled
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
 import { createLambdaApp } from '../../lib/http/lambda/lambda-app.ts';
@@ -144,7 +143,6 @@ test.for([
   ['work on a super stream', 4, { partitions: 16, polling: { maxIntervalMs: 5_000 } }],
 ])(
   'LR8: idle %s costs at most %d dollars a month with %j',
-  { tags: 'slow' },
   async ([loop, usdMax, options], { annotate }) => {
     const deployment = await deploy(options);
     void LOOPS[loop](deployment);
@@ -163,7 +161,6 @@ test.for([
 
 test.for(Object.keys(LOOPS))(
   '%s polls at the maximum interval, speeds up after a message and stops while asleep',
-  { tags: 'slow' },
   async (loop) => {
     const deployment = await deploy({ polling: { maxIntervalMs: 2_000 } });
     const { run, publish, seen } = deployment;
@@ -218,7 +215,6 @@ test.for([
   ['super-streams/p', SUPER],
 ])(
   'S16: sleeping members of %s stay registered when the lease is below the interval',
-  { tags: 'slow' },
   async ([path, group]) => {
     const { client, call, run, signal } = await deploy({
       partitions: 2,
@@ -279,9 +275,7 @@ test.for([
   );
 });
 
-test('K3: a worker at the limit of a key takes its next message without a sleep', {
-  tags: 'slow',
-}, async () => {
+test('K3: a worker at the limit of a key takes its next message without a sleep', async () => {
   const { client, run, signal } = await deploy({
     settings: { maxInFlightPerKey: 1 },
     partitions: 1,

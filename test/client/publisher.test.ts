@@ -68,7 +68,7 @@ describe('messages are batched', () => {
     expect(outcomes.map(({ offset }) => offset)).toEqual(range(0, 9));
   });
 
-  test('P6: up to 10 000 per request', { tags: 'slow' }, async ({ api }) => {
+  test('P6: up to 10 000 per request', async ({ api }) => {
     await createStream(api);
     const publisher = clientOf(api).publisher({ stream: 's', maxBatch: 1_000_000 });
     await Promise.all(numbered(10_001).map((one) => publisher.publish(one)));

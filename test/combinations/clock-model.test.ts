@@ -158,7 +158,7 @@ const cases = IS_FULL
   : [...casesOf(1).filter((_, at) => at % 3 === 0), ...RARE.map(caseNamed)];
 
 for (const one of cases)
-  test(`CL4: ${one.name} resumes after random steps`, { tags: 'slow' }, async () => {
+  test(`CL4: ${one.name} resumes after random steps`, async () => {
     const server = await startServer(one.store, createChance(0, `server ${one.name}`));
     try {
       await server.time.run(new SteppedRun(server, one).play(one.row));

@@ -1,7 +1,7 @@
 /** Steps the clock of a server under each kind of wait. Afterwards, the work must resume without an operator. */
-// @module-tag sampled
 import { describe, expect, test } from 'vitest';
 import { createChance } from '../simulation/chance.ts';
+import { variantsFor } from '../support/full-run.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { startServer } from './server.ts';
 
@@ -128,17 +128,15 @@ const WAITS = {
 };
 
 describe.each(['embedded', 'aws'])('on the %s store', (store) => {
-  for (const [name, play] of Object.entries(WAITS))
-    for (const ms of STEPS) {
-      const tags = ms === -YEAR_MS && store === 'embedded' ? [] : ['slow'];
-      test(`${name} resumes after a step of ${ms / 1_000} s`, { tags }, () =>
+  for (const [at, [name, play]] of Object.entries(WAITS).entries())
+    for (const ms of new Set([-YEAR_MS, ...variantsFor(at + Number(store === 'aws'), STEPS)])) {
+      test(`${name} resumes after a step of ${ms / 1_000} s`, () =>
         onServer(store, (server) =>
           play(server, () => {
             server.stepClock(ms);
             return ms;
           }),
-        ),
-      );
+        ));
     }
 
   test('CL2: a daily schedule recovers from a clock that was a year ahead', () =>

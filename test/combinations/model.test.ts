@@ -1,15 +1,12 @@
-// @module-tag sampled
 import process from 'node:process';
 import { expect, test } from 'vitest';
-import { IS_FULL } from '../support/full-run.ts';
+import { IS_FULL, variantsFor } from '../support/full-run.ts';
 import { caseNamed, casesOf, checkCase } from './cases.ts';
 import { choicesOf, includes, validPairs } from './pairwise.ts';
 import { SOURCES, SPACES } from './settings.ts';
 
 const REPLAYED = process.env['VARVE_TEST_CASE'];
 const SEEDS = Array.from({ length: IS_FULL ? 20 : 1 }, (_, at) => at + 1);
-/** The cases that `npm test` runs. */
-const QUICK = ['1-queue-4-embedded', '1-queue-7-aws', '1-group-2-embedded'];
 
 const RARE = [
   // A lease uses a message's last attempt.
@@ -28,17 +25,18 @@ if (REPLAYED) {
     await checkCase(replayed);
   });
 } else {
-  const cases = [...SEEDS.flatMap(casesOf), ...(IS_FULL ? [] : RARE.map(caseNamed))];
+  const cases = SEEDS.flatMap(casesOf);
+  const byRow = [...Map.groupBy(cases, ({ row }) => row).values()];
+  const selected = byRow.flatMap((stores, at) => variantsFor(at, stores));
 
-  for (const one of cases) {
-    const tags = QUICK.includes(one.name) ? [] : ['slow'];
-    test(`${one.name}: every message arrives in time or is accounted for`, { tags }, async () => {
+  for (const one of [...selected, ...(IS_FULL ? [] : RARE.map(caseNamed))]) {
+    test(`${one.name}: every message arrives in time or is accounted for`, async () => {
       await checkCase(one);
     });
   }
 
   test.for(Object.keys(SOURCES))(
-    'every value and valid pair of a %s occurs on both stores',
+    'every value and valid pair of a %s is drawn for both stores',
     (kind) => {
       const space = SPACES[kind];
       const required = [...choicesOf(space), ...validPairs(space)];
@@ -55,12 +53,8 @@ if (REPLAYED) {
     expect(pairs).not.toContainEqual({ type: 'priority', max_priority: null });
   });
 
-  test.for(['embedded', 'aws'])(
-    'a case repeats exactly on the %s store',
-    { tags: 'slow' },
-    async (store) => {
-      const one = cases.find((other) => other.store === store && other.row.consumer === 'amqp');
-      expect(await checkCase(one)).toEqual(await checkCase(one));
-    },
-  );
+  test.for(['embedded', 'aws'])('a case repeats exactly on the %s store', async (store) => {
+    const one = cases.find((other) => other.store === store && other.row.consumer === 'amqp');
+    expect(await checkCase(one)).toEqual(await checkCase(one));
+  });
 }

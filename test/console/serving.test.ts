@@ -10,9 +10,7 @@ import { inProcess } from '../support/api-test.ts';
 
 const test = inProcess('the client calls the API directly');
 
-test('a browser gets a cacheable page of at most 150 KiB with a strict policy', {
-  tags: 'slow',
-}, async ({ api }) => {
+test('a browser gets a cacheable page of at most 150 KiB with a strict policy', async ({ api }) => {
   const get = (headers) =>
     api.open('GET /', { headers: { accept: 'text/html,*/*;q=0.8', ...headers } });
   const plain = await get();
@@ -34,9 +32,7 @@ test.for([
   expect(await response.json()).toMatchObject({ status: 404, code: 'not_found' });
 });
 
-test('varve console signs requests, and forwards only those below its secret path', {
-  tags: 'slow',
-}, async () => {
+test('varve console signs requests, and forwards only those below its secret path', async () => {
   const env = {
     AWS_ACCESS_KEY_ID: 'id',
     AWS_SECRET_ACCESS_KEY: 'secret',

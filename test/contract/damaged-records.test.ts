@@ -1,5 +1,4 @@
 /** Damages one stored record of each kind, beside a healthy one. A new kind of record needs an entry in `KINDS`. */
-// @module-tag sampled
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -232,7 +231,6 @@ describe.each([
 ])('in a %s', (_, createStorage) => {
   test.for(Object.keys(KINDS))(
     'FD6: damage to one record is audited and contained: %s',
-    { tags: 'slow' },
     async (kind) => {
       for (const text of ['{"cut', 'null', '{"outage":1}'])
         await expectContained(createStorage(), kind, text);
@@ -267,28 +265,22 @@ describe.each([
     ['stream', 120],
     ['exchange', 2],
     ['exchange', 120],
-  ])(
-    'L15: a repaired %s gets its %i delayed messages once, in order',
-    { tags: 'slow' },
-    async ([kind, count]) => {
-      const { api, restore } = await damaged(createStorage(), kind, { count });
-      for (let round = 0; round < 2; round++) {
-        await Promise.all([api.release(), api.release()]);
-        await api.clock.advance(300_000);
-      }
-      expect(api.errors.at(-1)).toMatchObject({ event: 'release_failed', destination: 'bad' });
-      await restore();
-      await api.release();
+  ])('L15: a repaired %s gets its %i delayed messages once, in order', async ([kind, count]) => {
+    const { api, restore } = await damaged(createStorage(), kind, { count });
+    for (let round = 0; round < 2; round++) {
+      await Promise.all([api.release(), api.release()]);
+      await api.clock.advance(300_000);
+    }
+    expect(api.errors.at(-1)).toMatchObject({ event: 'release_failed', destination: 'bad' });
+    await restore();
+    await api.release();
 
-      for (const stream of ['bad', 'good']) {
-        const byExchange = Object.groupBy(await textsOf(api, stream), (text) => text.split(' ')[0]);
-        for (const name of ['bad', 'good'])
-          expect(byExchange[name]).toEqual(
-            Array.from({ length: count }, (_, at) => `${name} ${at}`),
-          );
-      }
-    },
-  );
+    for (const stream of ['bad', 'good']) {
+      const byExchange = Object.groupBy(await textsOf(api, stream), (text) => text.split(' ')[0]);
+      for (const name of ['bad', 'good'])
+        expect(byExchange[name]).toEqual(Array.from({ length: count }, (_, at) => `${name} ${at}`));
+    }
+  });
 });
 
 test('L15: a tail that is damaged after it was cached holds up no other message', async () => {
@@ -305,7 +297,6 @@ test('L15: a tail that is damaged after it was cached holds up no other message'
 
 test.for(['stream', 'exchange'])(
   'L15: a release for a damaged %s can end after any write',
-  { tags: 'slow' },
   async (kind) => {
     let hasCrashed = true;
     for (let last = 1; hasCrashed; last++) {

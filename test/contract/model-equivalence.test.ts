@@ -1,6 +1,4 @@
 /** After any command sequence, each store's results and observable state equal those of the reference store. */
-// @module-tag slow
-// @module-tag sampled
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { IS_FULL } from '../support/full-run.ts';

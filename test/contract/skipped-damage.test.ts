@@ -1,5 +1,4 @@
 /** Both stores report damaged messages until an operator skips them, and then lose nothing else. */
-// @module-tag slow
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';

@@ -53,15 +53,14 @@ export const DELIVERY: readonly Part[] = [describeGroups];
 
 export interface ContractOptions {
   readonly parts?: readonly Part[];
-  readonly tags?: string;
 }
 
 export function describeStoreContract(
   name: string,
   open: OpenStore,
-  { parts = [...WRITING, ...READING, ...ROUTING, ...DELIVERY], ...options }: ContractOptions = {},
+  { parts = [...WRITING, ...READING, ...ROUTING, ...DELIVERY] }: ContractOptions = {},
 ): void {
-  describe(name, options, () => {
+  describe(name, () => {
     let store: StoreUnderTest;
     beforeEach(async () => {
       store = await open();

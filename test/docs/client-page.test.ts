@@ -113,7 +113,7 @@ function clientPage() {
   return `${blocks.flat(Infinity).join('\n\n')}\n`;
 }
 
-test('the client reference is current', { tags: 'slow' }, async () => {
+test('the client reference is current', async () => {
   await expect(clientPage(), 'update it with `npx vitest run test/docs -u`').toMatchFileSnapshot(
     '../../docs/reference/client.md',
   );

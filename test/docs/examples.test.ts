@@ -42,7 +42,7 @@ test('an example that imports connect has the address, so that it runs as pasted
   expect(programs.filter(({ code }) => !code.includes('http://127.0.0.1:4600'))).toEqual([]);
 });
 
-test('every TypeScript example compiles', { tags: 'slow', timeout: 120_000 }, () => {
+test('every TypeScript example compiles', { timeout: 120_000 }, () => {
   // CDK's declarations are slow to load, and the package suite deploys those examples.
   const checked = examples.filter(({ code }) => IS_FULL || !code.includes('aws-cdk-lib'));
   const files = new Map([

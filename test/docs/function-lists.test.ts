@@ -56,9 +56,7 @@ END
   *) exit 2 ;;
 esac`;
 
-test('the restore procedure stops every function of the stage and no other, and puts their limits back', {
-  tags: 'slow',
-}, () => {
+test('the restore procedure stops every function of the stage and no other, and puts their limits back', () => {
   using folder = temporaryFolder();
   const at = (...names) => join(folder.path, ...names);
   for (const name of ['functions', 'limits']) mkdirSync(at(name));

@@ -1,5 +1,4 @@
 /** A server process with a real OpenID Connect provider and with TLS, all on loopback. */
-// @module-tag slow
 
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -59,9 +58,7 @@ async function startProvider() {
   return { issuer, token, stop };
 }
 
-test('A1 A9 A11: discovers a provider, accepts its tokens and outlasts it', {
-  tags: 'slow',
-}, async () => {
+test('A1 A9 A11: discovers a provider, accepts its tokens and outlasts it', async () => {
   using folder = temporaryFolder();
   const provider = await startProvider();
   const server = await startServerProcess({

@@ -1,5 +1,4 @@
 /** The output and exit codes of `npm run audit`. */
-// @module-tag slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, truncateSync } from 'node:fs';

@@ -1,5 +1,4 @@
 /** Backs up a busy server, restores the copies and compares them with what was published. */
-// @module-tag sampled
 
 import { hash } from 'node:crypto';
 import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -39,9 +38,7 @@ async function serverWithFiles(count) {
   return { ...server, varve, stream };
 }
 
-test('a backup taken during publishing, packing and trimming restores one moment', {
-  tags: 'slow',
-}, async () => {
+test('a backup taken during publishing, packing and trimming restores one moment', async () => {
   using folder = temporaryFolder();
   const [backup, data] = ['backup', 'restored'].map((name) => join(folder.path, name));
   await using live = await serverWithFiles(10);
@@ -84,9 +81,7 @@ test('a backup taken during publishing, packing and trimming restores one moment
   });
 });
 
-test('a copy survives deletion of its files, and overwrites nothing', {
-  tags: 'slow',
-}, async () => {
+test('a copy survives deletion of its files, and overwrites nothing', async () => {
   using folder = temporaryFolder();
   await using live = await serverWithFiles(3);
   await expect(copyStore(live.data, folder.path, { signal: AbortSignal.abort() })).rejects.toThrow(
@@ -105,9 +100,7 @@ test('a copy survives deletion of its files, and overwrites nothing', {
   await expect(copyStore(folder.path, live.data)).rejects.toThrow('is not empty');
 });
 
-test('O16: backups, readers and groups tell lost messages from retention', {
-  tags: 'slow',
-}, async () => {
+test('O16: backups, readers and groups tell lost messages from retention', async () => {
   using folder = temporaryFolder();
   await using live = await serverWithFiles(3);
   await live.stream.trim(1);
@@ -136,9 +129,7 @@ test('O16: backups, readers and groups tell lost messages from retention', {
   });
 });
 
-test('FD2 FD4: backup and restore report damage, and a group goes on once it is skipped', {
-  tags: 'slow',
-}, async () => {
+test('FD2 FD4: backup and restore report damage, and a group goes on once it is skipped', async () => {
   using folder = temporaryFolder();
   const [backup, data] = ['backup', 'restored'].map((name) => join(folder.path, name));
   for (const volume of [backup, data]) mkdirSync(join(volume, 'lost+found'), { recursive: true });

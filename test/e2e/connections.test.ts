@@ -48,9 +48,7 @@ test('P1: accepts a body without a content length', async () => {
   expect(await read.text()).toBe(`${'x'.repeat(3_000)}\n`);
 });
 
-test('P6: rejects an oversized body, with or without a content length', {
-  tags: 'slow',
-}, async () => {
+test('P6: rejects an oversized body, with or without a content length', async () => {
   await declare('long');
   for (let attempt = 0; attempt < 10; attempt++) {
     const body = chunked(MIB).repeat(5);
@@ -97,7 +95,7 @@ test('HEAD is GET without the body, also for streaming responses', async () => {
   }
 });
 
-test('LR5: a thousand disconnected readers leak nothing', { tags: 'slow' }, async () => {
+test('LR5: a thousand disconnected readers leak nothing', async () => {
   await declare('left');
   const sockets = await Promise.all(Array.from({ length: 1_000 }, () => openSocket(server.port)));
   for (const [index, socket] of sockets.entries()) {

@@ -65,25 +65,21 @@ beforeAll(async () => {
   };
 });
 
-test.each(guides)(
-  'the examples in $path print what it shows',
-  { tags: 'slow' },
-  async ({ examples }) => {
-    const values = {};
-    const filled = (text) => text.replace(/<(\w+)>/g, (all, name) => values[name] ?? all);
+test.each(guides)('the examples in $path print what it shows', async ({ examples }) => {
+  const values = {};
+  const filled = (text) => text.replace(/<(\w+)>/g, (all, name) => values[name] ?? all);
 
-    for (const { language, code, format, shown } of examples) {
-      const run = language === 'sh' ? runShell : runProgram;
-      const output = await run(filled(code).replaceAll(ADDRESS, server.url));
-      if (format === 'text') expect(output).toBe(shown);
-      if (format !== 'json') continue;
-      // A placeholder such as "<claim>" takes the value of the field with that name.
-      for (const [, name] of shown.matchAll(/"<(\w+)>"/g))
-        values[name] = new RegExp(`"${name}":"([^"]+)"`).exec(output)?.[1];
-      expect(JSON.parse(output), output).toMatchObject(JSON.parse(filled(shown)));
-    }
-  },
-);
+  for (const { language, code, format, shown } of examples) {
+    const run = language === 'sh' ? runShell : runProgram;
+    const output = await run(filled(code).replaceAll(ADDRESS, server.url));
+    if (format === 'text') expect(output).toBe(shown);
+    if (format !== 'json') continue;
+    // A placeholder such as "<claim>" takes the value of the field with that name.
+    for (const [, name] of shown.matchAll(/"<(\w+)>"/g))
+      values[name] = new RegExp(`"${name}":"([^"]+)"`).exec(output)?.[1];
+    expect(JSON.parse(output), output).toMatchObject(JSON.parse(filled(shown)));
+  }
+});
 
 test('links and source paths in the documentation exist', () => {
   const missing = pages.flatMap(({ path, text }) =>
@@ -140,9 +136,7 @@ test('the pages of the package link only to its own files', () => {
 /** A page's path, with a section as `"Title" in PATH` or as `PATH#anchor`. */
 const CITATION = /(?:"([^"\n]+)" in )?\b((?:docs|infra|lib|test)\/[\w/-]+\.md)(?:#([\w-]+))?/g;
 
-test('the pages and sections that errors, help texts and comments name exist', {
-  tags: 'slow',
-}, () => {
+test('the pages and sections that errors, help texts and comments name exist', () => {
   const kinds = ['.ts', '.tsx', '.js', '.mjs', '.py', '.yml', 'Dockerfile'];
   const folders = ['bin', 'examples', 'functions', 'infra', 'lib', 'scripts'];
   const sources = [...filesAtTop(kinds), ...folders.flatMap((folder) => filesBelow(folder, kinds))];

@@ -1,5 +1,4 @@
 /** Compares a running server's metrics with the documented list. */
-// @module-tag slow
 import { expect, test } from 'vitest';
 import { createAwsMetrics } from '../../lib/aws/sdk/aws-metrics.ts';
 import { createStoreMetrics, showLayout } from '../../lib/aws/store-metrics.ts';

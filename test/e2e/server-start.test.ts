@@ -1,5 +1,4 @@
 /** Start-up, shutdown and configuration errors of the server process. */
-// @module-tag sampled
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +21,7 @@ function failToStart(flags: readonly string[], environment: NodeJS.ProcessEnv = 
   return { status, stdout, lines: stderr.trimEnd().split('\n') };
 }
 
-test('A6: the folder is 0700 and every file in it 0600', { tags: 'slow' }, async () => {
+test('A6: the folder is 0700 and every file in it 0600', async () => {
   using folder = temporaryFolder();
   const data = join(folder.path, 'data');
   mkdirSync(data, { mode: 0o755 });
@@ -35,7 +34,7 @@ test('A6: the folder is 0700 and every file in it 0600', { tags: 'slow' }, async
   expect(new Set(modes)).toEqual(new Set([0o600]));
 });
 
-test('a signal shuts it down cleanly while readers wait and follow', { tags: 'slow' }, async () => {
+test('a signal shuts it down cleanly while readers wait and follow', async () => {
   using folder = temporaryFolder();
   const server = await startServerProcess({ data: folder.path });
   const stream = `${server.url}/v1/streams/s/messages`;
@@ -52,7 +51,7 @@ test('a signal shuts it down cleanly while readers wait and follow', { tags: 'sl
   expect(server.errors()).toBe('');
 });
 
-test('acknowledged messages survive a restart', { tags: 'slow' }, async () => {
+test('acknowledged messages survive a restart', async () => {
   using folder = temporaryFolder();
   const first = await startServerProcess({ data: folder.path });
   await fetch(`${first.url}/v1/streams/s/messages?create=true`, { method: 'POST', body: 'kept' });
@@ -65,7 +64,7 @@ test('acknowledged messages survive a restart', { tags: 'slow' }, async () => {
   expect(text).toBe('kept\n');
 });
 
-test('a locked folder and a busy port each cause a one-line error', { tags: 'slow' }, async () => {
+test('a locked folder and a busy port each cause a one-line error', async () => {
   using folder = temporaryFolder();
   using other = temporaryFolder();
   const server = await startServerProcess({ data: folder.path });
@@ -91,7 +90,7 @@ test.each<[fault: string, flags: string[], said: string]>([
     ['--host', '192.0.2.1', '--insecure'],
     'cannot listen on 192.0.2.1',
   ],
-])('%s causes a one-line error', { tags: 'slow' }, (_fault, flags, said) => {
+])('%s causes a one-line error', (_fault, flags, said) => {
   using folder = temporaryFolder();
   const { status, stdout, lines } = failToStart(['--data', folder.path, ...flags]);
 
@@ -99,7 +98,7 @@ test.each<[fault: string, flags: string[], said: string]>([
   expect(lines).toEqual([expect.stringContaining(said)]);
 });
 
-test('environment variables apply when flags are absent', { tags: 'slow' }, () => {
+test('environment variables apply when flags are absent', () => {
   using folder = temporaryFolder();
   const environment = { VARVE_HOST: '0.0.0.0', VARVE_DATA: folder.path, VARVE_PORT: '0' };
 
@@ -112,7 +111,7 @@ test.each<[fault: string, prepare: (folder: string) => string, said: RegExp]>([
   ['a folder where none can be made', () => '/proc/varve', /cannot/],
   ['a folder of a newer version', (folder) => aDatabase(folder, { version: 99 }), /newer Varve/],
   ['a database of something else', (folder) => aDatabase(folder, { id: 1 }), /not a Varve/],
-])('%s causes a one-line error', { tags: 'slow' }, (_fault, prepare, said) => {
+])('%s causes a one-line error', (_fault, prepare, said) => {
   using folder = temporaryFolder();
   const data = prepare(folder.path);
   const { status, lines } = failToStart(['--port', '0', '--data', data]);
@@ -136,7 +135,7 @@ function aDatabase(folder: string, { id = APPLICATION_ID, version = 1 }): string
   return folder;
 }
 
-test('A6: --insecure serves any host and origin', { tags: 'slow' }, async () => {
+test('A6: --insecure serves any host and origin', async () => {
   using folder = temporaryFolder();
   const server = await startServerProcess({ data: folder.path, flags: ['--insecure'] });
   const answer = await fetch(`${server.url}/health/live`, {
@@ -147,7 +146,7 @@ test('A6: --insecure serves any host and origin', { tags: 'slow' }, async () => 
   expect(answer.status).toBe(200);
 });
 
-test('A6: --cors-origin admits only the listed origins', { tags: 'slow' }, async () => {
+test('A6: --cors-origin admits only the listed origins', async () => {
   using folder = temporaryFolder();
   const flags = ['--cors-origin', 'https://a.example,https://b.example'];
   const more = ['--cors-origin', 'https://c.example'];

@@ -107,7 +107,7 @@ describe("G2 G3 G4: the block filter compares an area with a block's bounds", ()
   });
 
   // Deliberately naive: only the distance decides whether a point is within the radius.
-  test('and never skips a point within the radius', { tags: 'slow' }, () => {
+  test('and never skips a point within the radius', () => {
     const point = fc.record({
       lat: fc.double({ min: -90, max: 90, noNaN: true }),
       lon: fc.double({ min: -180, max: 180, noNaN: true }),

@@ -39,7 +39,7 @@ function golden(name: string): Uint8Array {
 }
 
 describe('a chunk', () => {
-  test('survives the round trip', { tags: 'slow' }, () => {
+  test('survives the round trip', () => {
     fc.assert(
       fc.property(content, (original) => {
         expect(decode(encodeChunk(original))).toEqual(original);
@@ -93,19 +93,15 @@ describe('a corrupt chunk', () => {
     ['compressed', encodeChunk(large)],
   ] as const;
 
-  test.each(samples)(
-    'is rejected with any one byte changed, stored %s',
-    { tags: 'slow' },
-    (_how, chunk) => {
-      for (let position = 0; position < chunk.length; position++) {
-        for (let change = 1; change <= 0xff; change++) {
-          const damaged = chunk.slice();
-          damaged[position] = (damaged[position] ?? 0) ^ change;
-          expect(() => decode(damaged), `byte ${position} ^ ${change}`).toThrow(CorruptChunk);
-        }
+  test.each(samples)('is rejected with any one byte changed, stored %s', (_how, chunk) => {
+    for (let position = 0; position < chunk.length; position++) {
+      for (let change = 1; change <= 0xff; change++) {
+        const damaged = chunk.slice();
+        damaged[position] = (damaged[position] ?? 0) ^ change;
+        expect(() => decode(damaged), `byte ${position} ^ ${change}`).toThrow(CorruptChunk);
       }
-    },
-  );
+    }
+  });
 
   test.each(samples)('is rejected when truncated anywhere, stored %s', (_how, chunk) => {
     for (let length = 0; length < chunk.length; length++) {

@@ -1,5 +1,4 @@
 /** Applies the filters and thresholds of infra/alarms.yml to the lines that the bundles write. */
-// @module-tag slow
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -100,7 +99,7 @@ async function startStage(environment = {}) {
   return Object.assign(stage, { invoke, request });
 }
 
-describe('the alarms', { tags: 'slow', timeout: 60_000 }, () => {
+describe('the alarms', { timeout: 60_000 }, () => {
   test('MO1 MO2: each has a metric in an incident, and those of a handler name its group or queue', async () => {
     await using hook = createServer((_, response) => response.writeHead(500).end()).listen(
       0,

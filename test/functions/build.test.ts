@@ -1,5 +1,4 @@
 /** The function bundles are reproducible, and contain only the code that they need. */
-// @module-tag slow
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

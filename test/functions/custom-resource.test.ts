@@ -45,9 +45,7 @@ const documents = (mistakes) =>
       },
     }));
 
-test('CDK1: every rollback succeeds and restores the targets, and a target from elsewhere stays', {
-  tags: 'slow',
-}, async () => {
+test('CDK1: every rollback succeeds and restores the targets, and a target from elsewhere stays', async () => {
   const foreign = { stream: 's', ...pushed('foreign', 'theirs') };
   const mistakes = [
     ...MISTAKES,
@@ -90,9 +88,7 @@ test('CDK1: removing a target leaves its replacement, and accepts a deleted queu
   expect(await stack.targets()).toEqual({ replaced: 'theirs' });
 });
 
-test('CDK1: a rollback or deletion succeeds without the API, and its response is retried', {
-  tags: 'slow',
-}, async () => {
+test('CDK1: a rollback or deletion succeeds without the API, and its response is retried', async () => {
   await using stack = createStack({ Attached: 'true' });
   const [old, next] = [{ queues: [pushed('a')] }, { queues: [pushed('b')] }];
   stack.aws.isApiGone = true;

@@ -160,9 +160,7 @@ describe('behind a Function URL', () => {
     expect(headers['x-request-id']).toMatch(/^00000000-0000-4000-8000-[0-9]{12}$/);
   });
 
-  test('the prebuilt OpenAPI document and the reference page are served', {
-    tags: 'slow',
-  }, async () => {
+  test('the prebuilt OpenAPI document and the reference page are served', async () => {
     const document = JSON.parse(JSON.stringify(buildDocument(ROUTES)));
 
     expect(jsonOf(await call(front, 'GET /v1/openapi.json'))).toEqual(document);
@@ -217,9 +215,7 @@ describe('live reads behind a Function URL', () => {
     expect((await events.rest()).at(-1)).toEqual({ id: '1,2,2', data: '[DONE]' });
   });
 
-  test('LR3: the head of an NDJSON follow comes before its first message', {
-    tags: 'slow',
-  }, async () => {
+  test('LR3: the head of an NDJSON follow comes before its first message', async () => {
     const stream = await streamOf();
     const response = await fetch(`${front.url}${stream}/messages?as=ndjson&follow=true`);
     const lines = createLineReader(response);
@@ -245,7 +241,7 @@ describe('live reads behind a Function URL', () => {
     await expect.poll(followers, { interval: 5, timeout: 500 }).toBe(0);
   });
 
-  test('an event stream ends before the function times out', { tags: 'slow' }, async () => {
+  test('an event stream ends before the function times out', async () => {
     const short = await serveFunction('function-url', { timeoutMs: 2_000 });
     const stream = await streamOf();
     const events = createEventReader(await fetch(`${short.url}${stream}/messages?as=sse`));

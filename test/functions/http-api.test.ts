@@ -1,5 +1,4 @@
 /** The built API function behind an HTTP API, which buffers responses and limits their size. */
-// @module-tag slow
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { call, jsonOf, serveFunction } from '../support/lambda/function-front.ts';
 import type { RunningFront } from '../support/lambda/lambda-runtime.ts';

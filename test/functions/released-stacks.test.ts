@@ -1,5 +1,4 @@
 /** Stacks that were written for an earlier release, synthesized with this one. */
-// @module-tag slow
 import { readdirSync, readFileSync } from 'node:fs';
 import { Annotations, App, aws_iam as iam, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
 import { beforeEach, expect, test, vi } from 'vitest';

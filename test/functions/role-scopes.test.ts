@@ -1,5 +1,4 @@
 /** The API function for roles with scopes, with a stand-in for Parameter Store. */
-// @module-tag slow
 import process from 'node:process';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { createRoleScopes } from '../../functions/role-scopes.ts';
@@ -39,9 +38,7 @@ beforeEach(() => {
   });
 });
 
-test('A17: a role has only its scopes, and every other caller is refused', {
-  tags: 'slow',
-}, async () => {
+test('A17: a role has only its scopes, and every other caller is refused', async () => {
   const { buffered } = (await builtFunctions()).load('api');
   const send = (userArn, line) => {
     const [method, rawPath] = line.split(' ');

@@ -1,5 +1,4 @@
 /** Scheduled functions write one log line per run, which the alarms depend on. */
-// @module-tag slow
 import { beforeAll, expect, test, vi } from 'vitest';
 import { scheduled } from '../../functions/scheduled.ts';
 import { builtFunctions } from '../support/lambda/built-functions.ts';

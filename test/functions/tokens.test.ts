@@ -1,5 +1,4 @@
 /** The bundled API function with token settings. */
-// @module-tag slow
 import { expect, test, vi } from 'vitest';
 import { parseFunctionSettings } from '../../functions/settings.ts';
 import { builtFunctions } from '../support/lambda/built-functions.ts';
@@ -18,9 +17,7 @@ test('A9: a JWT stage with blank settings does not start', () => {
   );
 });
 
-test('A1 A6: the function needs a token even if the stage is insecure, except for a preflight', {
-  tags: 'slow',
-}, async () => {
+test('A1 A6: the function needs a token even if the stage is insecure, except for a preflight', async () => {
   for (const entry of Object.entries({
     ...STAGE,
     ...TOKEN_SETTINGS,

@@ -1,5 +1,4 @@
 /** A deployment of `varve/cdk` leaves what an operator has changed, unless it changes the same field. */
-// @module-tag slow
 import process from 'node:process';
 import { expect, test } from 'vitest';
 import { queueReference, readGroup } from '../../lib/services/groups/load-group.ts';

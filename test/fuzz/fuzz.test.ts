@@ -1,5 +1,4 @@
 /** A short run of each fuzz target. `npm run fuzz` runs any number of rounds. */
-// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { runs } from '../support/property-runs.ts';
 import { Chance } from './chance.ts';

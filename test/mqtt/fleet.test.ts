@@ -1,5 +1,4 @@
 /** Clients that must not harm each other: abandoned logins, stuck queues, floods, loops and held ids. */
-// @module-tag sampled
 import { once } from 'node:events';
 import { generate } from 'mqtt-packet';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -53,9 +52,7 @@ test('MT14: no scope holds no id, and deleting the queue or an administrator fre
   expect(await as('first')).toMatchObject({ returnCode: 0, sessionPresent: false });
 });
 
-test('MT17: connections share one budget for input, which small packets pass', {
-  tags: 'slow',
-}, async () => {
+test('MT17: connections share one budget for input, which small packets pass', async () => {
   let stall = {};
   const server = await startServer(runningApi(), {
     before: (call) => call === 'log.commit' && stall.promise,
@@ -81,7 +78,6 @@ test('MT17: connections share one budget for input, which small packets pass', {
 
 test.for(['tcp', 'ws'])(
   'MT17: large packets over %s share a pool and then take turns, which a stalled one loses',
-  { tags: 'slow' },
   async (kind) => {
     const api = runningApi();
     const server = await startServer(api);
@@ -120,7 +116,6 @@ test.for(['tcp', 'ws'])(
 describe.each(STORES)('%s', (store) => {
   test.for(['repair', 'restart'])(
     'MT18: a damaged queue delays nobody, and is complete after a %s',
-    { tags: 'slow' },
     async (end) => {
       const api = runningApi({ store });
       let isDamaged = false;
@@ -153,7 +148,6 @@ describe.each(STORES)('%s', (store) => {
 
   test.for(['is repaired', 'expires'])(
     'MT18: the watermark passes a damaged queue, and the log keeps its messages until it %s',
-    { tags: 'slow' },
     async (end) => {
       const api = runningApi({ store });
       const { log, consumers } = api.components;

@@ -5,9 +5,7 @@ import { ok } from '../support/queues/queue-steps.ts';
 import { STORES, startServer } from './broker.ts';
 
 describe.each(STORES)('%s', (store) => {
-  test('MT5 MT12: 5,000 long filters and a retained message of 1 MiB survive a restart', {
-    tags: 'slow',
-  }, async () => {
+  test('MT5 MT12: 5,000 long filters and a retained message of 1 MiB survive a restart', async () => {
     const api = runningApi({ store });
     const server = await startServer(api);
     const filters = numbers(5_001).map(() => randomBytes(191).toString('base64url'));

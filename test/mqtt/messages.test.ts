@@ -144,9 +144,7 @@ describe.each(STORES)('%s', (store) => {
     expect(await a.take(1)).toMatchObject([{ text: 'live', retain: false }]);
   });
 
-  test('MT12: retained messages that exceed the window all arrive, also after an interruption', {
-    tags: 'slow',
-  }, async () => {
+  test('MT12: retained messages that exceed the window all arrive, also after an interruption', async () => {
     const { api, server, b } = await started();
     const count = 1_100;
     b.send(
@@ -169,9 +167,7 @@ describe.each(STORES)('%s', (store) => {
     expect(new Set((await second.take(count)).map(({ topic }) => topic)).size).toBe(count);
   });
 
-  test('MT11: a will is published when a connection ends without DISCONNECT', {
-    tags: 'slow',
-  }, async () => {
+  test('MT11: a will is published when a connection ends without DISCONNECT', async () => {
     const { api, server, a } = await started();
     await a.subscribe('will');
     const connect = (id, fields) =>

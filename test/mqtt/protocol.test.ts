@@ -24,9 +24,7 @@ test.each([
   expect(matching.flatMap((topic) => trie.match(topic))).toEqual([]);
 });
 
-test('MT17: an invalid packet closes only its own connection, and the log says why', {
-  tags: 'slow',
-}, async () => {
+test('MT17: an invalid packet closes only its own connection, and the log says why', async () => {
   const api = runningApi();
   const server = await startServer(api);
   const bystander = await server.connect('bystander');

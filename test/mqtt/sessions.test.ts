@@ -1,4 +1,3 @@
-// @module-tag sampled
 import { describe, expect, test } from 'vitest';
 import {
   codeOf,
@@ -23,7 +22,7 @@ describe.each(STORES)('%s', (store) => {
   }
   const reaches = (api, depth) => until(async () => expect(await depthOf(api, 'd')).toBe(depth));
 
-  test('MT6: a session is resumed until a clean connection ends it', { tags: 'slow' }, async () => {
+  test('MT6: a session is resumed until a clean connection ends it', async () => {
     const { api, server, device, app } = await started();
     expect(device.sessionPresent).toBe(false);
     await device.leave();
@@ -69,7 +68,7 @@ describe.each(STORES)('%s', (store) => {
     expect(await restarted.resume('d')).toMatchObject({ returnCode: 0, sessionPresent: false });
   });
 
-  test('CL6: a session expires although the clock was set back', { tags: 'slow' }, async () => {
+  test('CL6: a session expires although the clock was set back', async () => {
     const { api, device } = await started({ expiryMs: 5_000 });
     await device.leave();
     await passSeconds(api, 1);
@@ -120,9 +119,7 @@ describe.each(STORES)('%s', (store) => {
     expect([refused.status, refused.json().field]).toEqual([400, 'to']);
   });
 
-  test('MT7: prompt deliveries write nothing, and late ones go to the queue without repeating', {
-    tags: 'slow',
-  }, async () => {
+  test('MT7: prompt deliveries write nothing, and late ones go to the queue without repeating', async () => {
     const { api, server, device, app } = await started();
     await app.publish('t', 'ab');
     expect(await device.text(2)).toBe('ab');
@@ -157,9 +154,7 @@ describe.each(STORES)('%s', (store) => {
     ]);
   });
 
-  test('MT7 MT17: a client that stops reading fills its queue, loses QoS 0 or is disconnected', {
-    tags: 'slow',
-  }, async () => {
+  test('MT7 MT17: a client that stops reading fills its queue, loses QoS 0 or is disconnected', async () => {
     const { api, server, device, app } = await started();
     const [clean, weak, fast] = await Promise.all(
       ['clean', 'weak', 'fast'].map((id) => server.connect(id)),
@@ -233,9 +228,7 @@ describe.each(STORES)('%s', (store) => {
     expect(await (await server.resume('d')).text(2)).toBe('ab');
   });
 
-  test('MT13: an operator can inspect, limit, purge and delete the queue, and nothing else', {
-    tags: 'slow',
-  }, async () => {
+  test('MT13: an operator can inspect, limit, purge and delete the queue, and nothing else', async () => {
     const { api, server, device, app } = await started();
     const call = (line, body) => api.call(line.replace(' ', ' /v1/'), { body });
     await device.leave();
@@ -300,9 +293,7 @@ describe('two servers', () => {
     return { api, first, second, device, app };
   }
 
-  test('MT9: a client that connects to another server takes its session along', {
-    tags: 'slow',
-  }, async () => {
+  test('MT9: a client that connects to another server takes its session along', async () => {
     const { api, first, second, device, app } = await started();
     const moved = await second.resume('d');
     await device.closed;
@@ -338,7 +329,7 @@ describe('two servers', () => {
     expect(app.messages).toEqual([]);
   });
 
-  test('MT2: idle connections make no requests of their own', { tags: 'slow' }, async () => {
+  test('MT2: idle connections make no requests of their own', async () => {
     const api = runningApi({ store: 'aws' });
     const server = await startServer(api);
     for (const id of numbers(50)) await (await server.resume(id)).subscribe(id);

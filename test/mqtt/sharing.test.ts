@@ -11,7 +11,6 @@ import { drops, STORES, startServer } from './broker.ts';
 
 const SHARED = '$share/g/t';
 const QUEUE = '/v1/queues/mqtt-share.g%2Ft';
-const SLOW = { tags: 'slow' };
 
 async function start(store, options) {
   const api = runningApi({ store });
@@ -66,7 +65,6 @@ describe.each(STORES)('%s', (store) => {
 
   test.for(['connect', 'resume'])(
     'MT27: what a member leaves unacknowledged goes to another (%s)',
-    SLOW,
     async (kind) => {
       const { api, server, app } = await start(store);
       const first = await join(server[kind]('a'), { acknowledges: false });
@@ -79,9 +77,7 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 
-  test('MT28: a group ends with its last member, and counts what is left', {
-    tags: 'slow',
-  }, async () => {
+  test('MT28: a group ends with its last member, and counts what is left', async () => {
     const { api, server, app } = await start(store);
     const away = await join(server.resume('away'));
     const last = await join(server.connect('last'), { acknowledges: false });
@@ -104,36 +100,31 @@ describe.each(STORES)('%s', (store) => {
     expect([drops(api).length, api.errors]).toEqual([1, []]);
   });
 
-  test(
-    'MT28: an offline member keeps its group through a restart, until its session expires',
-    SLOW,
-    async () => {
-      const { api, server, app } = await start(store);
-      await ok(api, 'PUT /v1/policies/p', {
-        pattern: '.*',
-        apply_to: 'queues',
-        definition: { expires: 1_000 },
-      });
-      await (await join(server.resume('d'))).leave();
-      await app.publish('t', 'a');
-      await server.close();
-      await ok(api, 'POST /v1/exchanges/mqtt.default/messages', {
-        messages: [{ text: 'b', routing_key: 't' }],
-      });
-      const next = await startServer(api, { expiryMs: 80_000 });
-      await passSeconds(api, 65);
-      const resumed = await next.resume('d');
-      expect(await resumed.text(2)).toBe('ab');
-      await resumed.leave();
-      await passSeconds(api, 85);
-      await reaches(api, undefined);
-      expect([drops(api), api.errors]).toEqual([[], []]);
-    },
-  );
+  test('MT28: an offline member keeps its group through a restart, until its session expires', async () => {
+    const { api, server, app } = await start(store);
+    await ok(api, 'PUT /v1/policies/p', {
+      pattern: '.*',
+      apply_to: 'queues',
+      definition: { expires: 1_000 },
+    });
+    await (await join(server.resume('d'))).leave();
+    await app.publish('t', 'a');
+    await server.close();
+    await ok(api, 'POST /v1/exchanges/mqtt.default/messages', {
+      messages: [{ text: 'b', routing_key: 't' }],
+    });
+    const next = await startServer(api, { expiryMs: 80_000 });
+    await passSeconds(api, 65);
+    const resumed = await next.resume('d');
+    expect(await resumed.text(2)).toBe('ab');
+    await resumed.leave();
+    await passSeconds(api, 85);
+    await reaches(api, undefined);
+    expect([drops(api), api.errors]).toEqual([[], []]);
+  });
 
   test.for(['connection', 'server'])(
     'MT28: a group waits a minute for a clean member that has lost its %s',
-    SLOW,
     async (lost) => {
       let { api, server, app } = await start(store);
       const interrupt = async ({ socket }) => {
@@ -154,30 +145,26 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 
-  test(
-    'MT27: a message that is too large for one member waits for another, and blocks nothing',
-    SLOW,
-    async () => {
-      const { api, server, app } = await start(store);
-      const large = 'x'.repeat(99);
-      const small = await join(server.connect5('small', { maximumPacketSize: 64 }));
-      await app.publish('t', [large, 'a']);
-      expect(await small.text(1)).toBe('a');
-      await until(async () => {
-        await passSeconds(api, 1);
-        expect(api.warnings).toMatchObject([{ event: 'message_oversized', topic: 't' }]);
-      });
-      const other = await join(server.connect('other'));
-      await app.publish('t', [large, large]);
-      await other.take(2);
-      await passSeconds(api, 61);
-      expect(await other.text(1)).toBe(large);
-      await reaches(api, 0);
-      expect(drops(api)).toEqual([]);
-    },
-  );
+  test('MT27: a message that is too large for one member waits for another, and blocks nothing', async () => {
+    const { api, server, app } = await start(store);
+    const large = 'x'.repeat(99);
+    const small = await join(server.connect5('small', { maximumPacketSize: 64 }));
+    await app.publish('t', [large, 'a']);
+    expect(await small.text(1)).toBe('a');
+    await until(async () => {
+      await passSeconds(api, 1);
+      expect(api.warnings).toMatchObject([{ event: 'message_oversized', topic: 't' }]);
+    });
+    const other = await join(server.connect('other'));
+    await app.publish('t', [large, large]);
+    await other.take(2);
+    await passSeconds(api, 61);
+    expect(await other.text(1)).toBe(large);
+    await reaches(api, 0);
+    expect(drops(api)).toEqual([]);
+  });
 
-  test('MT28: topics with 100 groups get no further one until one ends', SLOW, async () => {
+  test('MT28: topics with 100 groups get no further one until one ends', async () => {
     const { server, app } = await start(store);
     const member = await join(server.connect('many'));
     await member.subscribe(numbers(99).map((n) => `$share/${n}/+`));
@@ -187,7 +174,7 @@ describe.each(STORES)('%s', (store) => {
     expect(await app.subscribe('$share/new/t')).toEqual([1]);
   });
 
-  test('MT28: a deleted queue or exchange is restored for the members', SLOW, async () => {
+  test('MT28: a deleted queue or exchange is restored for the members', async () => {
     const { api, server, app } = await start(store);
     const member = await join(server.connect('a'));
     await api.call(`DELETE ${QUEUE}`);
@@ -204,7 +191,7 @@ describe.each(STORES)('%s', (store) => {
   });
 });
 
-describe('several servers', SLOW, () => {
+describe('several servers', () => {
   test('MT27: the server that stores the messages leaves a share to the members of another', async () => {
     const api = runningApi({ store: 'aws' });
     // Like separate processes, they learn of each other's commits only by polling.
@@ -334,9 +321,7 @@ test('MT27: a consumer timeout takes the messages from a stuck member', async ()
   expect(await other.text(1)).toBe('a');
 });
 
-test('MT15 MT27: scopes apply to the filter, and a narrower login leaves the messages to the others', {
-  tags: 'slow',
-}, async () => {
+test('MT15 MT27: scopes apply to the filter, and a narrower login leaves the messages to the others', async () => {
   const api = runningApi();
   await requireTokens(api);
   const server = await startServer(api);
@@ -373,13 +358,13 @@ test('MT27: invalid subscriptions and taken names are refused', async () => {
   expect(await depthOf(api)).toBe(0);
 });
 
-test('MT27: a session has at most 100 shared subscriptions', SLOW, async () => {
+test('MT27: a session has at most 100 shared subscriptions', async () => {
   const { app } = await start();
   const granted = await app.subscribe([...numbers(101), 0].map((n) => `$share/g/${n}`));
   expect(granted.slice(-3)).toEqual([1, 0x97, 1]);
 });
 
-test('X11: groups do not count towards the destinations of a publish', SLOW, async () => {
+test('X11: groups do not count towards the destinations of a publish', async () => {
   const api = runningApi({ store: 'embedded' });
   await startServer(api);
   await inWaves(numbers(1_000), (n) =>

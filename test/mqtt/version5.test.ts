@@ -1,4 +1,3 @@
-// @module-tag slow
 import { generate } from 'mqtt-packet';
 import { describe, expect, test } from 'vitest';
 import { connectionJson } from '../../lib/http/management/management-json.ts';

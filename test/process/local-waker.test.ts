@@ -41,7 +41,7 @@ describe('LR2: a watch', () => {
     expect(await isDone(watch.changed(never()))).toBe(false);
   });
 
-  test('is woken together with all others', { tags: 'slow' }, async () => {
+  test('is woken together with all others', async () => {
     const waker = createLocalWaker();
     const waits = Array.from({ length: 10_000 }, () => waker.watch(ONE).changed(never()));
     const woken = Promise.all(waits);

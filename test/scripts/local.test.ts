@@ -1,5 +1,4 @@
 /** Start-up errors of `npm run local`. The running stack is tested in test/e2e/deployed. */
-// @module-tag slow
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';

@@ -1,5 +1,4 @@
 /** `npm run smoke` against a real server, through a proxy that can break one behaviour. */
-// @module-tag sampled
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
@@ -51,7 +50,7 @@ test('passes against a working server and deletes only its own streams', async (
   await expectCleanedUp();
 });
 
-test('names the check that a path-decoding proxy breaks', { tags: 'slow' }, async () => {
+test('names the check that a path-decoding proxy breaks', async () => {
   const url = await proxy((incoming) => {
     incoming.url = incoming.url.replaceAll('%2F', '/');
   });
@@ -62,7 +61,7 @@ test('names the check that a path-decoding proxy breaks', { tags: 'slow' }, asyn
   await expectCleanedUp();
 });
 
-test('names the checks whose responses never end or never flush', { tags: 'slow' }, async () => {
+test('names the checks whose responses never end or never flush', async () => {
   const url = await proxy(hangOn(/as=(?:binary|sse)/));
   const { output } = await smoke([url, '--timeout', '1']).result;
 
@@ -71,7 +70,7 @@ test('names the checks whose responses never end or never flush', { tags: 'slow'
   await expectCleanedUp();
 });
 
-test('cleans up after Ctrl-C', { tags: 'slow' }, async () => {
+test('cleans up after Ctrl-C', async () => {
   const running = smoke([await proxy(hangOn(/as=binary/))]);
   await running.printed(/ok +publish/);
 
@@ -79,7 +78,7 @@ test('cleans up after Ctrl-C', { tags: 'slow' }, async () => {
   await expectCleanedUp();
 });
 
-test('explains a 403', { tags: 'slow' }, async () => {
+test('explains a 403', async () => {
   const url = await proxy((_, outgoing) => outgoing.writeHead(403).end());
 
   expect(await smoke([url]).result).toEqual({

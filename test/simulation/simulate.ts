@@ -4,7 +4,6 @@
  */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { HARMLESS_MUTATIONS } from './mutations/harmless-mutations.ts';
 import { MUTATIONS } from './mutations/mutations.ts';
 import { registerPatches } from './patches.ts';
 import { SMALL_LIMITS } from './small-limits.ts';
@@ -25,7 +24,7 @@ async function main(): Promise<void> {
   });
   const { scenario, mutation, limits, twice } = values;
   const [count, from] = [Number(values.seeds), Number(values.from)];
-  const mutations = [...MUTATIONS, ...HARMLESS_MUTATIONS].filter(({ name }) => name === mutation);
+  const mutations = MUTATIONS.filter(({ name }) => name === mutation);
   const isKnown = mutation === undefined || mutations.length === 1;
   if (!isKnown || !Number.isSafeInteger(count) || !Number.isSafeInteger(from)) {
     process.stdout.write(USAGE);

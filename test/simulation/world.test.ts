@@ -10,7 +10,7 @@ const ITEM = { k: S('P'), s: S('a') };
 const never = new AbortController().signal;
 
 describe('the seed', () => {
-  test('determines the trace byte for byte', { tags: 'slow' }, async () => {
+  test('determines the trace byte for byte', async () => {
     for (const seed of [1, 2, 3]) {
       const [first, second] = [await crowd(seed, STORM), await crowd(seed, STORM)];
 
@@ -49,9 +49,7 @@ test('the trace has one line per step', async () => {
   ]);
 });
 
-test('the applied writes lie between the acknowledged and the attempted ones', {
-  tags: 'slow',
-}, async () => {
+test('the applied writes lie between the acknowledged and the attempted ones', async () => {
   for (let seed = 0; seed < 20; seed++) {
     const { world, known, unknown } = await crowd(seed, { ...STORM, late: 10, lostAnswer: 10 });
     const count = world.table.items()[0]?.['n'];
@@ -62,7 +60,7 @@ test('the applied writes lie between the acknowledged and the attempted ones', {
   }
 });
 
-test('a storm produces every kind of fault, and calm produces none', { tags: 'slow' }, async () => {
+test('a storm produces every kind of fault, and calm produces none', async () => {
   const faults = { ...STORM, crash: 0.5 };
   const storms = await Promise.all([...Array(12).keys()].map((seed) => crowd(seed, faults)));
   const text = storms.flatMap(({ world }) => world.trace).join('\n');

@@ -3,7 +3,7 @@ import { lostTests } from './lost-tests.ts';
 
 const run = (name, ...statuses) => ({
   name,
-  assertionResults: statuses.map((status) => ({ fullName: 'title', status, tags: [] })),
+  assertionResults: statuses.map((status) => ({ fullName: 'title', status })),
 });
 const CI = { isFull: false };
 
@@ -28,23 +28,7 @@ test.each(['skipped', 'pending', 'todo'])(
   },
 );
 
-test('a sampled file may skip tests, except in the full run', () => {
-  const file = 'test/e2e/runtimes/runtimes.test.ts';
-  const results = [run(file, 'passed', 'skipped')];
-
-  expect(lostTests([file], results, CI)).toEqual([]);
-  expect(lostTests([file], results, { isFull: true })).toEqual([
-    `${file}: every suite skips "title"`,
-  ]);
-});
-
-test.each(['sampled', 'turn-3'])('the tag %s excuses only its own test, and only in CI', (tag) => {
-  const assertionResults = [
-    { fullName: 'tagged', status: 'skipped', tags: ['slow', tag] },
-    { fullName: 'other', status: 'skipped', tags: ['slow'] },
-  ];
-  const results = [{ name: 'a', assertionResults }];
-
-  expect(lostTests(['a'], results, CI)).toEqual(['a: every suite skips "other"']);
-  expect(lostTests(['a'], results, { isFull: true })).toHaveLength(2);
+test('only the full run must include a file that is named for it', () => {
+  expect(lostTests(['a.full.test.ts'], [], CI)).toEqual([]);
+  expect(lostTests(['a.full.test.ts'], [], { isFull: true })).toHaveLength(1);
 });

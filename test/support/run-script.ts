@@ -4,10 +4,17 @@ import { once } from 'node:events';
 import { ROOT } from '../../scripts/local/tools.ts';
 
 export function runScript(args: readonly string[], env: NodeJS.ProcessEnv = {}) {
-  const { PATH, HOME, MINISTACK_VENV } = process.env;
+  const { PATH, HOME, MINISTACK_VENV, NODE_COMPILE_CACHE } = process.env;
   const child = spawn(process.execPath, args, {
     cwd: ROOT,
-    env: { PATH, HOME, MINISTACK_VENV, AWS_EC2_METADATA_DISABLED: 'true', ...env },
+    env: {
+      PATH,
+      HOME,
+      MINISTACK_VENV,
+      NODE_COMPILE_CACHE,
+      AWS_EC2_METADATA_DISABLED: 'true',
+      ...env,
+    },
   });
   const chunks: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => chunks.push(data));

@@ -1,7 +1,6 @@
 /** Vitest options for the suites with many files. */
 import { join } from 'node:path';
 import process from 'node:process';
-import { TURN_TAGS } from '../suites/turns.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -15,21 +14,13 @@ export const SHARED_OPTIONS = {
   maxWorkers: '100%',
   // Node loads the sources itself, as it does in production. This avoids Vite's transform, but disables `vi.mock`.
   experimental: { viteModuleRunner: false, nodeLoader: false },
-  tags: [
-    {
-      name: 'slow',
-      description: 'Runs in `npm run test:slow` instead of `npm test`.',
-      timeout: 180_000,
-    },
-    ...TURN_TAGS,
-  ],
-  setupFiles: ['test/support/property-runs.ts', 'test/suites/skip-sampled.ts'],
+  setupFiles: ['test/support/property-runs.ts'],
   // Each store thread loads the WebAssembly type stripper. Node 24 occasionally aborts when it frees an optimised
   // wrapper for that code ("Check failed: jit_page.has_value()").
   execArgv: ['--wasm-wrapper-tiering-budget=2000000000'],
   // Files can share a worker, so a stubbed variable must not outlive its test.
   unstubEnvs: true,
   // Timeouts only catch hangs. They must leave room for a busy machine.
-  testTimeout: 60_000,
+  testTimeout: 180_000,
   hookTimeout: 60_000,
 };

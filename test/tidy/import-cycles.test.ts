@@ -13,7 +13,7 @@ function cyclesIn(files) {
   return files.flatMap(({ path }) => visit(path, []));
 }
 
-test('lib has no import cycles, including type-only imports', { tags: 'slow' }, () => {
+test('lib has no import cycles, including type-only imports', () => {
   expect(cyclesIn(filesBelow('lib', ['.ts', '.tsx']))).toEqual([]);
 });
 

@@ -22,7 +22,7 @@ test('each rule is defined once', () => {
   expect(repeated.map(({ place }) => place)).toEqual([]);
 });
 
-test('each rule has a test that names it', { tags: 'slow' }, () => {
+test('each rule has a test that names it', () => {
   const tested = new Set(testTitles().map(({ rule }) => rule));
   const untested = specRules().filter(({ rule }) => !tested.has(rule));
 

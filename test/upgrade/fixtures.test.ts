@@ -74,8 +74,7 @@ async function openFolderFixture(fixture) {
 }
 
 for (const fixture of FIXTURES) {
-  const tags = fixture.format < FORMAT_VERSION || fixture.store === 'aws' ? ['slow'] : [];
-  describe(fixture.name, { tags }, () => testFixture(fixture));
+  describe(fixture.name, () => testFixture(fixture));
 }
 
 function testFixture(fixture) {

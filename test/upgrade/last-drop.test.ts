@@ -1,4 +1,3 @@
-// @module-tag slow
 /** Release 0.3.0, taken from the Git history, shares a queue's count of drops with this build on both stores. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 /** A released server never stores a message while it ignores the client's idempotency key. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

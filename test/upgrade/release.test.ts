@@ -36,8 +36,11 @@ test.for(Object.entries(RELEASES))(
   },
 );
 
-test('the workflow runs every lane of .ci/run', () => {
-  const { lane } = parse(read('.github/workflows/ci.yml')).jobs.lane.strategy.matrix;
+test('the workflow runs every lane of .ci/run, and the full run on a schedule', () => {
+  const { on, jobs } = parse(read('.github/workflows/ci.yml'));
 
-  expect(read('.ci/run')).toContain(`\nlanes=(${lane.join(' ')})\n`);
+  expect(on.schedule).toHaveLength(1);
+  expect(jobs.checks.steps.at(-1).run).toContain(
+    "'schedule') && 'npm run test:full' || 'bash .ci/run'",
+  );
 });

@@ -33,7 +33,7 @@ describe('frames', () => {
     );
   });
 
-  test('are rejected when truncated anywhere but at a frame boundary', { tags: 'slow' }, () => {
+  test('are rejected when truncated anywhere but at a frame boundary', () => {
     fc.assert(
       fc.property(fc.array(frame, { minLength: 1, maxLength: 2 }), (frames) => {
         const encoded = encode(frames);

@@ -69,7 +69,7 @@ describe('records', () => {
 });
 
 describe('a malformed record', () => {
-  test('is rejected when truncated anywhere', { tags: 'slow' }, () => {
+  test('is rejected when truncated anywhere', () => {
     fc.assert(
       fc.property(wireRecord, (record) => {
         const encoded = encodeRecords([record]);

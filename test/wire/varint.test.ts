@@ -64,7 +64,7 @@ describe('a varint', () => {
     );
   });
 
-  test('is rejected when truncated anywhere', { tags: 'slow' }, () => {
+  test('is rejected when truncated anywhere', () => {
     fc.assert(
       fc.property(value, (number) => {
         const bytes = encode(number);

@@ -48,6 +48,8 @@ function cancel({ name, tail }: CachedStream, ulid: Ulid): UpdateRequest {
   return {
     key: tailKey(name),
     update: 'ADD #c :only',
+    // Two checks are defensive. Ids are never reused and recovery rejects another incarnation (`#i`), and
+    // the horizon already rejects an older id, whose entry its next advance removes (`#h`).
     condition:
       '#i = :id AND #h < :ulid AND (attribute_not_exists(#c) OR size(#c) < :max OR contains(#c, :ulid))',
     values: {

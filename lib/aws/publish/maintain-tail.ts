@@ -23,6 +23,7 @@ export async function maintainAfterCommit(
     if (opened !== undefined) await retainStream(context, stream, opened);
   } catch (error) {
     context.telemetry.error('tail_upkeep_failed', { stream_id: stream.tail.streamId, error });
+    // Defensive: the commit that opens a segment has already scheduled this work.
     await scheduleRetry(context, stream);
   }
 }

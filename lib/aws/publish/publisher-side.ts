@@ -49,6 +49,7 @@ export async function evictPublishers(
   { table, streams }: AwsContext,
   { name, tail: { streamId } }: CachedStream,
 ): Promise<void> {
+  // The order of these reads is defensive: an entry that a concurrent eviction moved no longer matches its copy.
   const side = await loadSide(table, streamId);
   const stream = await streams.load(name);
   if (stream?.tail.streamId !== streamId || !hasManyPublishers(stream.tail)) return;
@@ -95,7 +96,9 @@ function leave(
     key: tailKey(name),
     update: `SET #v = :version REMOVE ${paths.join(', ')}`,
     condition: [
+      // Defensive: an entry has an offset and an id, so it differs between incarnations.
       '#i = :id',
+      // Defensive: evictions take the oldest entries, so a later one includes those of an earlier one.
       '#v < :version',
       ...paths.map((path, index) => `${path} = :entry${index}`),
     ].join(' AND '),

@@ -54,6 +54,7 @@ async function spillOnce(
   // An existing item wins, because readers may have seen it.
   const spilled =
     put.item === undefined ? tail.refs.slice(0, count) : decodeIndexItem(put.item).refs;
+  // Defensive: the existing index item has exactly those refs, and the update checks the base.
   if (spilled.length > tail.refs.length) return await streams.load(name);
 
   const cut = await table.update(removal(stream, spilled), 'versioned');

@@ -193,6 +193,7 @@ async function addPiece(
   const read = await segments.read(streamId, piece, { ...page.rest(), filter: page.filter });
   if (read === undefined) {
     // The next attempt determines whether it was dropped or lost.
+    // The eviction is defensive: only pieces of dropped segments are deleted, and the next read detects the drop.
     packed.evict(streamId);
     const { base, end, ulid } = piece;
     return { name: segmentObjectName({ streamId, first: base, end, ulid }), ulid, base, end };

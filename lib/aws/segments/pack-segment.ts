@@ -73,6 +73,7 @@ async function buildPiece(
   const object = new GrowingBytes(context.packing.pieceBytes + LAST_BLOCKS_BYTES);
   let end = range.from;
   for await (const { ref, chunks } of chunksOf(context, streamId, range)) {
+    // Defensive: a chunk is missing only if another process packed it, or the segment and its item were dropped.
     if (chunks === undefined) return { kind: 'incomplete', at: ref.base };
     for (const chunk of chunks) object.add(builder.add(chunk));
     end = ref.end;
@@ -168,6 +169,7 @@ async function storePiece(
         kind: 'update',
         key: segmentKey(streamId, segment.first),
         update: `SET #o = list_append(#o, :piece)${packed}`,
+        // `#k` is defensive: the check of the piece count also fails on a missing item.
         condition: 'attribute_exists(#k) AND size(#o) = :known',
         values: {
           ':piece': listValue(pieceValue(piece)),

@@ -118,6 +118,7 @@ async function packFrom(
     const isPacked = segment === undefined || segment.packedMs !== undefined;
     if (isPacked) packedTo = found.end;
     isComplete &&= isPacked;
+    // Defensive: a segment stays incomplete only if it was dropped concurrently.
     if (isComplete) await advancePackedEnd(context, streamId, found.end);
   }
   if (isComplete || (await isOvertaken(context, stream))) return { packedTo };
@@ -175,6 +176,7 @@ async function advancePackedEnd(
     {
       key: controlKey(streamId),
       update: 'SET #pe = :end',
+      // A packed end that moved back would only cause packed segments to be read again.
       condition: 'attribute_exists(#k) AND (attribute_not_exists(#pe) OR #pe < :end)',
       values: { ':end': numberValue(end) },
     },
@@ -201,6 +203,7 @@ async function takeLease(context: AwsContext, streamId: StreamId): Promise<Lease
     {
       key: controlKey(streamId),
       update: 'SET #lo = :holder, #lu = :until',
+      // The lease only avoids duplicate work. Safety comes from the check of the piece count.
       condition:
         'attribute_exists(#k) AND (attribute_not_exists(#lo) OR #lu < :now OR #lu > :latest OR #lo = :holder)',
       values: {

@@ -26,6 +26,7 @@ export async function removePacked(
     await removeItems(table, partition, keys);
   };
   for await (const { first, end, packedMs } of sealedSegments(table, tail.streamId, tail.first)) {
+    // The wait only protects readers that hold chunk URLs. The base is defensive: only refs below it are sealed.
     const mayGo = packedMs !== undefined && packedMs <= agedMs && end <= tail.base;
     // A range must not span a missing segment item: nothing proves that segment was packed.
     if (row?.end !== first) await removeRow();

@@ -42,6 +42,7 @@ export async function sealSegments(context: AwsContext, stream: CachedStream): P
         {
           kind: 'put',
           item: encodeSegment(streamId, { ...segment, bytesThrough }),
+          // Defensive: the same transaction checks the sealed end.
           condition: 'attribute_not_exists(#k)',
         },
       ],
@@ -63,6 +64,7 @@ async function closedSegment(
     segment = withRef(segment, ref);
   }
   // The next segment starts with the tail's first ref.
+  // The check for a gap is defensive: index items above the sealed end are never deleted.
   return segment?.end === tail.base && tail.refs[0]?.opensSegment ? segment : undefined;
 }
 

@@ -101,6 +101,7 @@ async function prepareTrim(
   return {
     key: tailKey(name),
     update: 'SET #t = :before, #w = #w + :one',
+    // `#t` is defensive: a concurrent trim also increments the work version.
     condition: `#i = :id AND #t = :first AND #w = :work${respectGroups ? GROUPS_UNCHANGED : ''}`,
     values: {
       ':id': hexValue(tail.streamId),

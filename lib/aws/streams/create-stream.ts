@@ -65,6 +65,7 @@ function putNew(item: Item): TransactionStep {
 
 /** Fails once a sweep has begun, because the first messages may be gone. */
 function removeTombstoneStep(streamId: StreamId): TransactionStep {
+  // The check that it exists is defensive: no request stays in flight for as long as tombstones are kept.
   const condition = 'attribute_exists(#k) AND attribute_not_exists(#w)';
   return { kind: 'delete', key: tombstoneKey(streamId), condition };
 }

@@ -260,6 +260,7 @@ export async function advanceEpoch(
     {
       key: tailKey(name),
       update: 'SET #e = :revision, #w = #w + :one',
+      // `#e` is defensive: a concurrent change of the epoch also increments the work version.
       condition: '#i = :id AND #e < :revision AND #w = :work',
       values: {
         ':id': hexValue(tail.streamId),

@@ -64,6 +64,7 @@ export function putValue({ streamId, key, value, ulid, before }: NewValue): Tran
     n: numberValue(value.number),
     e: numberValue(value.expiresMs),
   };
+  // Both conditions are defensive: every such commit checks and increments the value count in the tail.
   if (before === undefined) return { kind: 'put', item, condition: 'attribute_not_exists(#k)' };
   return {
     kind: 'put',

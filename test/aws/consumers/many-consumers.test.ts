@@ -1,5 +1,4 @@
 /** A stream at the default consumer limit: the excess is evicted, and any page of the list can be read. */
-// @module-tag slow
 import { expect, test } from 'vitest';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';

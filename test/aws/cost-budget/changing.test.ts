@@ -77,7 +77,7 @@ describe('an idle deployment', () => {
     expect(await store.costOf(pass)).toEqual(maintenancePass);
   });
 
-  test('costs the same however many streams there are', { tags: 'slow' }, async () => {
+  test('costs the same however many streams there are', async () => {
     const store = openCountedStore();
     for (let number = 0; number < 200; number++) {
       const name = streamName(`n${number}`);

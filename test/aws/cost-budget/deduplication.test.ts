@@ -1,5 +1,4 @@
 /** The cost of deduplication values and idempotency keys. */
-// @module-tag sampled
 import { expect, test } from 'vitest';
 import { deduplicationUsage } from '../../../lib/programs/cost/deduplication-usage.ts';
 import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
@@ -90,21 +89,17 @@ test.for(
     [batch, { deduplication: '128' }, 0],
     [batch, { deduplication: '200' }, entryItem.writeUnits + removeEntryItem.writeUnits],
   ]),
-)(
-  'the bill for batches of %i with %j is within a fifth',
-  { tags: 'slow' },
-  async ([batch, flags, each]) => {
-    const { workload } = parseWorkload({ ...flags, batch: `${batch}` });
-    const { cacheSize } = workload;
-    const plain = await steadyUnits({}, carrying, batch);
-    const counted = await (cacheSize
-      ? steadyUnits(withCacheSize(cacheSize), carrying, batch)
-      : steadyUnits({}, withKeys, batch));
+)('the bill for batches of %i with %j is within a fifth', async ([batch, flags, each]) => {
+  const { workload } = parseWorkload({ ...flags, batch: `${batch}` });
+  const { cacheSize } = workload;
+  const plain = await steadyUnits({}, carrying, batch);
+  const counted = await (cacheSize
+    ? steadyUnits(withCacheSize(cacheSize), carrying, batch)
+    : steadyUnits({}, withKeys, batch));
 
-    for (const unit of ['writeUnits', 'readUnits']) {
-      const billed = deduplicationUsage(workload).units[unit] / volumeOf(workload).publishes;
-      expect(Math.abs((counted[unit] - plain[unit]) / billed - 1), unit).toBeLessThan(0.2);
-    }
-    expect((counted.writeUnits - plain.writeUnits) / batch - each).toBeLessThan(0.5);
-  },
-);
+  for (const unit of ['writeUnits', 'readUnits']) {
+    const billed = deduplicationUsage(workload).units[unit] / volumeOf(workload).publishes;
+    expect(Math.abs((counted[unit] - plain[unit]) / billed - 1), unit).toBeLessThan(0.2);
+  }
+  expect((counted.writeUnits - plain.writeUnits) / batch - each).toBeLessThan(0.5);
+});

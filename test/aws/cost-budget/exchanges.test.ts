@@ -100,9 +100,7 @@ test('X7 T13: a deleted destination stream is looked up and pruned once', async 
   expect(bindings.items).toEqual([]);
 });
 
-test('X7: a large exchange reads only its new bindings, and everything after an unbind', {
-  tags: 'slow',
-}, async () => {
+test('X7: a large exchange reads only its new bindings, and everything after an unbind', async () => {
   const store = await openStream();
   const entry = entryOf('e0', 1);
   await store.exchanges.create(entry);

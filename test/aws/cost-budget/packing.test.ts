@@ -150,9 +150,7 @@ describe('a packed segment', () => {
     expect(await reader.costOf(() => read(reader, 9))).toEqual(tailRead);
   });
 
-  test('of 64 MiB is read by a GET for each MiB, and one for each index', {
-    tags: 'slow',
-  }, async () => {
+  test('of 64 MiB is read by a GET for each MiB, and one for each index', async () => {
     const store = await openStream();
     const chunks = Array.from({ length: 4 * 64 + 1 }, () => randomBytes(MIB / 4));
     await publishEach(

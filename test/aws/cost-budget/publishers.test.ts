@@ -132,7 +132,7 @@ describe('when the tail has 32 publishers', () => {
     });
   });
 
-  test('an eviction costs the most with 255 recorded publishers', { tags: 'slow' }, async () => {
+  test('an eviction costs the most with 255 recorded publishers', async () => {
     const { writeUnits, readUnits } = evictPublishers;
     // Each new publisher displaces an old one, so the side item stops growing.
     const store = await openWithPublishers(FULL - 1);
@@ -153,9 +153,7 @@ describe('when the tail has 32 publishers', () => {
   });
 });
 
-test('a publisher evicted from the tail returns for at most three read units, once', {
-  tags: 'slow',
-}, async () => {
+test('a publisher evicted from the tail returns for at most three read units, once', async () => {
   const store = await openWithPublishers(FULL + 4);
   // The oldest publisher that is still recorded.
   const returning = FULL + 4 - 255;

@@ -168,28 +168,22 @@ describe('a page of history', () => {
 });
 
 describe('a time lookup', () => {
-  test.each([100, 1_000])(
-    'among %i chunks is a binary search and one GET',
-    { tags: 'slow' },
-    async (chunks) => {
-      const store = await openStream();
-      const startMs = store.clock.nowMs();
-      await publishTimes(store, chunks);
-      const reader = await readerOf(store);
-      const query = { streamId: STREAM_ID, first: at(0), next: at(chunks) };
+  test.each([100, 1_000])('among %i chunks is a binary search and one GET', async (chunks) => {
+    const store = await openStream();
+    const startMs = store.clock.nowMs();
+    await publishTimes(store, chunks);
+    const reader = await readerOf(store);
+    const query = { streamId: STREAM_ID, first: at(0), next: at(chunks) };
 
-      for (const share of [0, 0.3, 0.7]) {
-        const timeMs = startMs + Math.ceil(share * chunks);
-        const { gets, readUnits } = await reader.costOf(() =>
-          reader.log.findTime({ ...query, timeMs }),
-        );
-        expect(gets).toBe(1);
-        expect(readUnits).toBeLessThanOrEqual(
-          tailRead.readUnits + Math.ceil(Math.log2(chunks)) + 1,
-        );
-      }
-    },
-  );
+    for (const share of [0, 0.3, 0.7]) {
+      const timeMs = startMs + Math.ceil(share * chunks);
+      const { gets, readUnits } = await reader.costOf(() =>
+        reader.log.findTime({ ...query, timeMs }),
+      );
+      expect(gets).toBe(1);
+      expect(readUnits).toBeLessThanOrEqual(tailRead.readUnits + Math.ceil(Math.log2(chunks)) + 1);
+    }
+  });
 
   test('past the newest message is free, because the cached tail decides it', async () => {
     const store = await openStream();

@@ -1,5 +1,4 @@
 /** Large requests of delayed messages, released by instances that race and crash. */
-// @module-tag sampled
 
 import { expect, test } from 'vitest';
 import { createAwsContext } from '../../../lib/aws/create-context.ts';
@@ -62,7 +61,6 @@ async function released({ setUp: { log }, table }) {
 
 test.each([1])(
   'L4 L5 L10: racing releases and cancellations handle each message once, seed %i',
-  { tags: 'slow' },
   async (seed) => {
     const { fleet, ids, textOf } = await withRequests(seed, [5, ...Array(12).fill(100)]);
     const bodies = fleet.objects.names();
@@ -162,9 +160,7 @@ test.each(['missing', 'outdated'])('L5: repair restores a pointer that is %s', a
   expect(await released(fleet)).toEqual(ids.map(textOf));
 });
 
-test('L11: a shard with a backlog does not keep an idle one from being read again', {
-  tags: 'slow',
-}, async () => {
+test('L11: a shard with a backlog does not keep an idle one from being read again', async () => {
   const { fleet } = await withRequests(1, Array(6).fill(1_000));
   await fleet.run(fleet.sleep(30_000));
   const delayed = [{ index: 0, field: 'delay_ms', delay: { kind: 'after', ms: 100 } }];

@@ -146,7 +146,7 @@ test('T13: a message is delayed for the current incarnation, despite a stale cac
   expect(await bodies(store)).toEqual(['m0']);
 });
 
-test('D9: the releasing publisher is never listed or evicted', { tags: 'slow' }, async () => {
+test('D9: the releasing publisher is never listed or evicted', async () => {
   const store = await openStream();
   await delay(store, several(1, 5_000));
   await release(store);

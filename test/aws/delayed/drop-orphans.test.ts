@@ -39,9 +39,7 @@ async function withOrphans(liveRequests: number) {
   return { fleet, drop, stored };
 }
 
-test('L12: a run reads a bounded number of messages, and the next one continues', {
-  tags: 'slow',
-}, async () => {
+test('L12: a run reads a bounded number of messages, and the next one continues', async () => {
   const { fleet, drop, stored } = await withOrphans(60);
 
   expect([await drop(), await drop(), await drop()]).toEqual([[], [2], []]);
@@ -49,9 +47,7 @@ test('L12: a run reads a bounded number of messages, and the next one continues'
   expect((await fleet.objects.list({ prefix: '' })).names).toEqual([]);
 });
 
-test('L12: idle maintenance finishes a scan, and then reads the shards only once an hour', {
-  tags: 'slow',
-}, async () => {
+test('L12: idle maintenance finishes a scan, and then reads the shards only once an hour', async () => {
   const { fleet, stored } = await withOrphans(60);
   const maintenance = withOrphanRemoval(fleet.maintenance(), fleet.setUp);
   const reads = vi.spyOn(fleet.table, 'getMany');

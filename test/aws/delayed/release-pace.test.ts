@@ -91,9 +91,7 @@ test('L10: reads each body once and ahead of its plan, and it can still be cance
   expect(store.objects.calls.get).toBe(11);
 });
 
-test('deletes the bodies of a plan in one request, while the next plan runs', {
-  tags: 'slow',
-}, async () => {
+test('deletes the bodies of a plan in one request, while the next plan runs', async () => {
   const store = await openDue(1, TWO_PLANS);
   const { calls, finish } = await startHeld(store, 'deleteMany');
   expect(calls.map(({ given: [names] }) => names.length)).toEqual([8, 2]);

@@ -8,16 +8,18 @@ import { LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
 import { connect } from '../../../lib/client/connect.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
 import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
+import { IS_SHORT } from '../../support/full-test.ts';
 import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-/** The last build of the oldest supported layout, and releases 0.2.0 and 0.3.0. */
+/** The last build of the oldest supported layout, and releases 0.2.0 to 0.4.0. */
 const BUILDS = [
-  { commit: '5953e7a', version: 4, tags: ['turn-0'] },
-  { commit: '0df8ad3d', version: 7, tags: ['turn-1'] },
-  { commit: '1efb4520', version: 8, tags: [] },
-];
+  { commit: '5953e7a', version: 4 },
+  { commit: '0df8ad3d', version: 7 },
+  { commit: '1efb4520', version: 8 },
+  { commit: '46778c93', version: 9 },
+].slice(IS_SHORT ? -1 : 0);
 const MINUTE_MS = 60_000;
 /** More than a group's root holds, so that claims go to lanes. */
 const MEMBERS = 70;
@@ -34,7 +36,7 @@ const range = (count) => Array.from({ length: count }, (_, n) => n);
 const eventually = (read) => expect.poll(read, { timeout: 30_000, interval: 100 });
 
 for (const build of BUILDS)
-  describe.skipIf(missing)(`beside ${build.commit}`, { tags: build.tags }, () => testBeside(build));
+  describe.skipIf(missing)(`beside ${build.commit}`, () => testBeside(build));
 
 function testBeside({ commit, version }) {
   const lacksFeature = version === 4;
@@ -204,14 +206,16 @@ function testBeside({ commit, version }) {
   test('U1 M5: both builds see the deduplication values of the other, and keys wait for the upgrade', async () => {
     expect(await storeValues([older, newer], [1, 2, 3, 4])).toBe(8);
     expect(await storeValues([newer, older], [1, 2, 3, 4])).toBe(0);
-    await expect(publishKey()).rejects.toThrow(/400 .*needs table layout 9/);
+    if (version >= 9) expect(await publishKey()).toMatchObject({ stored: 1 });
+    else await expect(publishKey()).rejects.toThrow(/400 .*needs table layout 9/);
   });
 
-  test('U1 SS7: a super stream gets no exchange that the older build would misread', async () => {
-    await call(older, 'PUT super-streams/clicks', { partitions: 2 });
-    await expect(publishToPartition()).rejects.toThrow(/404 .*varve upgrade/);
-    expect(await call(older, 'GET exchanges')).toMatchObject({ items: [] });
-  });
+  if (version < 9)
+    test('U1 SS7: a super stream gets no exchange that the older build would misread', async () => {
+      await call(older, 'PUT super-streams/clicks', { partitions: 2 });
+      await expect(publishToPartition()).rejects.toThrow(/404 .*varve upgrade/);
+      expect(await call(older, 'GET exchanges')).toMatchObject({ items: [] });
+    });
 
   test('U1: the layout decides on a feature, and a counted drop leaves the group usable', async () => {
     if (lacksFeature)

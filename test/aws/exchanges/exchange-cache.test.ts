@@ -184,9 +184,7 @@ describe.each(SCENES)('$name', (scene) => {
   const { first = [], known, changes } = scene;
   const moments = Array.from({ length: changes.length + 1 }, (_, at) => at);
 
-  test('X7: a concurrent publish uses the bindings from between its start and its end', {
-    tags: 'slow',
-  }, async () => {
+  test('X7: a concurrent publish uses the bindings from between its start and its end', async () => {
     const reached: (readonly string[])[] = [];
     for (const count of moments) reached.push(await reachedAfter(scene, count));
     let checked = 0;

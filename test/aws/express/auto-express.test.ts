@@ -1,5 +1,4 @@
 /** When a standard queue uses the table. Unless a test says otherwise, a new instance serves each publish. */
-// @module-tag slow
 import { randomBytes } from 'node:crypto';
 import { beforeEach, expect, test } from 'vitest';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';

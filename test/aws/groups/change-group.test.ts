@@ -143,7 +143,7 @@ describe('a lease check', () => {
     expect(keysOf(store, leasePartition(0).charAt(0))).toHaveLength(1);
   });
 
-  test('S5: is listed in due order among 5 000 groups', { tags: 'slow' }, async () => {
+  test('S5: is listed in due order among 5 000 groups', async () => {
     const { store, key } = await openGroup();
     for (let n = 1; n <= 5_000; n++) {
       const groupId = n.toString(16).padStart(32, '0') as never;

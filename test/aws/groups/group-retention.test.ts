@@ -1,11 +1,11 @@
 /** Groups blocking retention, with another process acting between any two of its steps (PROTOCOL R15, T8). */
-// @module-tag sampled
 import { describe, expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { append, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { createGroupSteps } from '../../contract/groups/group-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
+import { fullTest } from '../../support/full-test.ts';
 import { groupSettings, rowOf, structureOf } from '../../support/groups/stored-groups.ts';
 import { maintain, publishSegments, SOON_MS } from '../segments/segment-steps.ts';
 
@@ -138,26 +138,30 @@ describe('retention', () => {
   });
 });
 
-test('S1 T8: respects all 10 000 groups of a stream, which are listed in pages', {
-  tags: 'slow',
-  timeout: 60_000,
-}, async () => {
-  const { store, steps } = await openWithGroup();
-  const nameOf = (n: number) => `g${`${n}`.padStart(5, '0')}`;
-  for (let n = 0; n < 10_000; n++) await steps.create(nameOf(n), { claimed: n === 7_777 ? 4 : 21 });
-  const names: string[] = [];
-  for (let startAfter = ''; names.length < 10_000; startAfter = names.at(-1) ?? '') {
-    const query = { prefix: '', startAfter, limit: 999 };
-    const page = await store.groups.list(STREAM_ID, query);
-    if (page.length === 0) break;
-    names.push(...page.map(({ entry }) => entry.name));
-  }
-  expect(names).toEqual(Array.from({ length: 10_000 }, (_, n) => nameOf(n)));
-  const holders = await store.groups.holders(STREAM_ID);
-  expect(holders.filter(({ committed }) => committed < 21)).toEqual([
-    { group: 'g07777', committed: 4 },
-  ]);
-  expect(holders).toHaveLength(10_000);
-  await store.log.retain(STREAM_ID, store.clock.nowMs());
-  expect(await firstOf(store)).toBe(0);
-});
+fullTest(
+  'S1 T8: respects all 10 000 groups of a stream, which are listed in pages',
+  {
+    timeout: 60_000,
+  },
+  async () => {
+    const { store, steps } = await openWithGroup();
+    const nameOf = (n: number) => `g${`${n}`.padStart(5, '0')}`;
+    for (let n = 0; n < 10_000; n++)
+      await steps.create(nameOf(n), { claimed: n === 7_777 ? 4 : 21 });
+    const names: string[] = [];
+    for (let startAfter = ''; names.length < 10_000; startAfter = names.at(-1) ?? '') {
+      const query = { prefix: '', startAfter, limit: 999 };
+      const page = await store.groups.list(STREAM_ID, query);
+      if (page.length === 0) break;
+      names.push(...page.map(({ entry }) => entry.name));
+    }
+    expect(names).toEqual(Array.from({ length: 10_000 }, (_, n) => nameOf(n)));
+    const holders = await store.groups.holders(STREAM_ID);
+    expect(holders.filter(({ committed }) => committed < 21)).toEqual([
+      { group: 'g07777', committed: 4 },
+    ]);
+    expect(holders).toHaveLength(10_000);
+    await store.log.retain(STREAM_ID, store.clock.nowMs());
+    expect(await firstOf(store)).toBe(0);
+  },
+);

@@ -1,7 +1,5 @@
 /** The group services on instances that share only the table. */
 
-// @module-tag slow
-// @module-tag sampled
 import { expect, test } from 'vitest';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { committedOf } from '../../../lib/core/groups/group-state.ts';

@@ -193,9 +193,7 @@ describe('a marker', () => {
   });
 });
 
-test('T20: a repeated declaration, a publish and a receive take as many requests as without generations', {
-  tags: 'slow',
-}, async () => {
+test('T20: a repeated declaration, a publish and a receive take as many requests as without generations', async () => {
   const requests = [
     ['PUT streams/s'],
     ['PUT streams/s/groups/g'],
@@ -222,7 +220,7 @@ test('T20: a repeated declaration, a publish and a receive take as many requests
   expect(await countRequests(9)).toEqual(await countRequests(8));
 });
 
-test('overlapping runs share the sweeps of deleted streams', { tags: 'slow' }, async () => {
+test('overlapping runs share the sweeps of deleted streams', async () => {
   const countQueries = async (runs) => {
     const fleet = createFleet();
     const api = fleet.instance();

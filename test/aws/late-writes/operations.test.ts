@@ -7,7 +7,6 @@ import { OPERATIONS } from './operations.ts';
 
 /** The later requests reach an instance whose clock is behind. */
 const SKEW_MS = -5_000;
-const QUICK = ['setFencingToken', 'unbind', 'purgeStream', 'deleteQueue', 'pauseSchedule'];
 
 async function expectStatus(api, request, isRight) {
   const { status, text } = await api.send(request);
@@ -51,7 +50,7 @@ describe.each([
   ['its instance failed, and its request was repeated and undone', { isFatal: true }],
 ])('a late write changes nothing after %s', (_, fault) => {
   for (const [name, operation] of Object.entries(OPERATIONS))
-    test(name, { tags: QUICK.includes(name) ? [] : 'slow' }, async () => {
+    test(name, async () => {
       let index = 0;
       while (await holdWrite(operation, index, fault)) index++;
 

@@ -1,5 +1,4 @@
 /** Fails each table call of each operation in turn, from its first write on. */
-// @module-tag sampled
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, test } from 'vitest';
@@ -9,7 +8,6 @@ import { createFleet, viewOf, WRITES } from './fleet.ts';
 import { OPERATIONS } from './operations.ts';
 
 const GROUP = 'streams/s/groups/g';
-const QUICK = ['changeStream', 'seekSuperGroup'];
 /** They first record a member's presence or the use of a queue, which is no side effect (SPEC T20). */
 const RECORDING = ['receiveFromPartitions', 'leaveQueue'];
 
@@ -87,7 +85,7 @@ async function failCall(name, index) {
 
 describe('T20: a request that fails waits for its writes, and reports their side effects', () => {
   for (const name of Object.keys(CASES))
-    test(name, { tags: QUICK.includes(name) ? [] : 'slow' }, async () => {
+    test(name, async () => {
       let index = 0;
       while (await failCall(name, index)) index++;
 

@@ -23,9 +23,7 @@ async function openStream(objects: number): Promise<MemoryAws> {
   return store;
 }
 
-test('collection lists only the dropped range of objects, not the whole stream', {
-  tags: 'slow',
-}, async () => {
+test('collection lists only the dropped range of objects, not the whole stream', async () => {
   const store = await openStream(3_000);
   // An orphan from a failed publish, within the dropped range.
   const [name = ''] = store.objects.names();

@@ -1,5 +1,4 @@
 /** Many instances commit to one deduplicated stream, in virtual time. */
-// @module-tag slow
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';

@@ -95,9 +95,7 @@ describe('a tail with many publishers', () => {
     ]);
   });
 
-  test('D9: lets a fully evicted publisher start afresh, ignoring its old entry', {
-    tags: 'slow',
-  }, async () => {
+  test('D9: lets a fully evicted publisher start afresh, ignoring its old entry', async () => {
     const store = await openStream();
     await publishAll(store, ['p', ...numbered(PUBLISHERS_PER_STREAM_MAX)]);
     expect(await publish(store, by('p', 1))).toMatchObject([{ kind: 'stored' }]);
@@ -110,9 +108,7 @@ describe('a tail with many publishers', () => {
     ]);
   });
 
-  test('D9: keeps the latest 255 publishers, and bounds the side item', {
-    tags: 'slow',
-  }, async () => {
+  test('D9: keeps the latest 255 publishers, and bounds the side item', async () => {
     const store = await openStream();
     await publishAll(store, numbered(400));
     const query = { prefix: '', startAfter: '', limit: 1_000 };
@@ -124,9 +120,7 @@ describe('a tail with many publishers', () => {
     expect(entryCount(store, 'V')).toBeLessThanOrEqual(PUBLISHERS_PER_STREAM_MAX);
   });
 
-  test('D9: evicts the least recent ones after a backlog larger than one eviction', {
-    tags: 'slow',
-  }, async () => {
+  test('D9: evicts the least recent ones after a backlog larger than one eviction', async () => {
     const store = await openStream();
     await publishAll(withoutSide(store), numbered(160));
     expect([entryCount(store, 'T'), entryCount(store, 'V')]).toEqual([160, 0]);
@@ -137,9 +131,7 @@ describe('a tail with many publishers', () => {
     expect(entryCount(store, 'T')).toBe(161 - 64);
   });
 
-  test('D2: deduplicates every publisher in the tail, even beyond 255', {
-    tags: 'slow',
-  }, async () => {
+  test('D2: deduplicates every publisher in the tail, even beyond 255', async () => {
     const store = withoutSide(await openStream());
     await publishAll(store, numbered(PUBLISHERS_PER_STREAM_MAX + 5));
 

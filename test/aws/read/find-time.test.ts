@@ -48,7 +48,7 @@ test.each([
   ['packed', packAll],
   ['partly packed', partlyPacked],
   ['packed and collected', collected],
-])('O8: every time is found when the messages are %s', { tags: 'slow' }, async (_what, prepare) => {
+])('O8: every time is found when the messages are %s', async (_what, prepare) => {
   const store = await openTimes();
   await prepare(store);
   const reader = store.another();

@@ -13,9 +13,7 @@ import { collectAll, packAll, publishSegments } from '../segments/segment-steps.
 const OBJECTS = 1_040;
 const EVERYTHING = { streamId: STREAM_ID, end: at(OBJECTS), bytesMax: Number.MAX_SAFE_INTEGER };
 
-test('LR7: a plan lists at most a thousand objects, and reads no further', {
-  tags: 'slow',
-}, async () => {
+test('LR7: a plan lists at most a thousand objects, and reads no further', async () => {
   const store = openMemoryAws();
   await createStream(store);
   for (let n = 0; n < OBJECTS; n++) await publish(store, append(['']));

@@ -145,7 +145,7 @@ test('a failed GET is not cached', async () => {
   expect(bodiesOf(await read(reader, 10, 12))).toEqual(['a5', 'b5']);
 });
 
-test('the chunk cache evicts old objects at its capacity', { tags: 'slow' }, async () => {
+test('the chunk cache evicts old objects at its capacity', async () => {
   const store = openMemoryAws();
   await createStream(store);
   for (let n = 0; n < 24; n++) await publish(store, append(batchOfSize(4, 1_000_000)));
@@ -166,7 +166,6 @@ test.each([
   ['was stored by this process', false],
 ])(
   'a chunk that %s counts towards the cache by physical size, including content types',
-  { tags: 'slow' },
   async (_how, isRead) => {
     const store = openMemoryAws();
     await createStream(store);

@@ -1,5 +1,4 @@
 /** A filtered read of packed history fetches the blocks that may match, and little else (SPEC F7). */
-// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';

@@ -30,9 +30,7 @@ async function seen(store: MemoryAws) {
   return chunks.map(({ records, ...chunk }) => ({ ...chunk, crc: crc32(records) }));
 }
 
-test('P1 O18: every chunk keeps its messages, its bounds and its time', {
-  tags: 'slow',
-}, async () => {
+test('P1 O18: every chunk keeps its messages, its bounds and its time', async () => {
   const body = fc.oneof(fc.string({ maxLength: 20 }), fc.constantFrom(...LARGE_BODIES));
   const chunk = fc.record({
     bodies: fc.array(body, { minLength: 1, maxLength: 4 }),
@@ -140,9 +138,7 @@ describe('a chunk', () => {
   });
 });
 
-test('O16: a reader sees each message once while the stream is packed and collected', {
-  tags: 'slow',
-}, async () => {
+test('O16: a reader sees each message once while the stream is packed and collected', async () => {
   const store = openMemoryAws({ packing: { pieceBytes: 1e6, pieceObjectsMax: 7 } });
   await publishSegments(store, 150, { inSegment: 40 });
   const stale = Array.from({ length: 4 }, () => store.another());

@@ -89,9 +89,7 @@ describe('a corrupt piece', () => {
     },
   });
 
-  test('causes an error that names the object and block, and other blocks stay readable', {
-    tags: 'slow',
-  }, async () => {
+  test('causes an error that names the object and block, and other blocks stay readable', async () => {
     const store = openMemoryAws();
     await createStream(store, { segment_max_bytes: 5_000_000 });
     for (let n = 0; n < 8; n++) await publish(store, append(batchOf(noise(1_000_000))));

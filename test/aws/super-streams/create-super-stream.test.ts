@@ -1,5 +1,4 @@
 /** Creating or deleting a super stream with a crash after any step, or concurrently with another (PROTOCOL R19). */
-// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { SUPER_STREAMS } from '../../../lib/aws/shared/table-key.ts';

@@ -1,5 +1,4 @@
 /** The journal of deduplication values and idempotency keys in a stream's tail (PROTOCOL R17). */
-// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { encodeDetails, entryHash, hashText } from '../../../lib/aws/values/journal.ts';

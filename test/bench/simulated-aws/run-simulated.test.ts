@@ -6,9 +6,7 @@ import { describeInjected, runSimulated } from './run-simulated.ts';
 const bodies = Array.from({ length: 1_000 }, (_, index) => `{"n":"${index}"}`.padEnd(1_024));
 const LATENCIES = ['p50 ms', 'p99 ms', 'own p50 ms', 'own p99 ms'];
 
-test('every row is measured, and what the service adds is no more than all of it', {
-  tags: 'slow',
-}, async () => {
+test('every row is measured, and what the service adds is no more than all of it', async () => {
   const told: Result[] = [];
   const results = await runSimulated({
     seed: 1,

@@ -15,9 +15,7 @@ test('a function has the permissions of its role', () => {
   expect(deliver.allows('s3:DeleteObject', 'Bucket.Arn/id/c/chunk')).toBe(true);
 });
 
-test('L11: a short delay wakes deliver, and a long one waits for its schedule', {
-  tags: 'slow',
-}, async () => {
+test('L11: a short delay wakes deliver, and a long one waits for its schedule', async () => {
   const stage = createStage(1);
   const delay = { field: 'delay_ms', index: 0 };
   await publishMessages(stage.setUp, { stream: 's', batch: batchOf('now'), create: true });
@@ -34,9 +32,7 @@ test('L11: a short delay wakes deliver, and a long one waits for its schedule', 
   expect(stage.figures()).toMatchObject({ 'wake-ups': 1, 'denied calls': 0, 'logged errors': 0 });
 });
 
-test('L15: deliver postpones a backlog for a damaged stream, and releases the others', {
-  tags: 'slow',
-}, async () => {
+test('L15: deliver postpones a backlog for a damaged stream, and releases the others', async () => {
   const stage = createStage(1);
   const texts = Array.from({ length: 1_000 }, () => 'x'.repeat(500));
   const delayed = texts.map((_, index) => ({

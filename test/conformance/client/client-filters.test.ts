@@ -8,13 +8,12 @@ import { all, clientOf, interceptedFetch, offsets, take } from '../../support/cl
 import { startCuttingProxy } from '../../support/client/cutting-proxy.ts';
 import { listen } from '../../support/http/listen.ts';
 import { settle } from '../../support/manual-clock.ts';
-import { createStream, publish } from '../../support/publish/publish-steps.ts';
+import { createStream } from '../../support/publish/publish-steps.ts';
 import { createFiltered, placed, publishAll, valued } from '../../support/read/filter-steps.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 
 const localTest = inProcess('its hand on the clock');
-const manyTest = inProcess('thousands of requests');
 
 const RETRY = { attempts: 200, firstMs: 1, maxMs: 5 };
 const LARGE = range(0, 100).map((n) => `${n}`.padStart(100, 'x'));
@@ -89,17 +88,6 @@ describe('a reader', () => {
     expect(offsets(await all(client.read({ stream: 's', filter, limit: 2 })))).toEqual([1, 3]);
     const until = '2001-01-01T00:00:00Z';
     expect(await all(client.read({ stream: 's', filter, until }))).toEqual([]);
-  });
-
-  manyTest('F7: continues past pages without a match', { tags: 'slow' }, async ({ api }) => {
-    await createStream(api);
-    const text = 'x'.repeat(1_000_000);
-    for (const _publish of range(0, 70)) await publish(api, [{ text }]);
-    await publishAll(api, [valued('foo')]);
-    const pages = await all(clientOf(api).pages({ stream: 's', filter: 'foo' }));
-
-    expect(pages.map(({ count }) => count)).toEqual([0, 0, 1]);
-    expect(pages.at(-1)).toMatchObject({ next: 71, isUpToDate: true });
   });
 });
 

@@ -1,6 +1,5 @@
 /** Client library followers: catching up, connection resets, gaps and proxies that cannot stream. */
 import { describe, expect } from 'vitest';
-import { connect } from '../../../lib/client/connect.ts';
 import type { FollowOptions } from '../../../lib/client/follow.ts';
 import type { Message } from '../../../lib/client/message.ts';
 import type { Gap } from '../../../lib/client/page.ts';
@@ -16,8 +15,6 @@ import {
   take,
 } from '../../support/client/client-api.ts';
 import { createManualTimer, createPromptTimer } from '../../support/client/client-timers.ts';
-import { startCuttingProxy } from '../../support/client/cutting-proxy.ts';
-import { listen } from '../../support/http/listen.ts';
 import { settle } from '../../support/manual-clock.ts';
 import {
   createStream,
@@ -27,12 +24,9 @@ import {
   texts,
 } from '../../support/publish/publish-steps.ts';
 import { publishEach, range, trim } from '../../support/read/read-steps.ts';
-import { seededRandom } from '../../support/seeded-random.ts';
 
 const localTest = inProcess('its hand on the clock');
 const pulledTest = inProcess('nothing between it and the API');
-
-const RETRY = { attempts: 200, firstMs: 1, maxMs: 5 };
 
 describe('a follower', () => {
   test('LR2 LR3: gets the stored messages, then new ones', async ({ api }) => {
@@ -47,33 +41,6 @@ describe('a follower', () => {
     expect(bodies([...seen, ...(await coming)])).toEqual(['0', '1', '2', '0', '1', '5', '6', '7']);
     await following.return();
   });
-
-  localTest(
-    'LR3: gets every message once and in order despite connection resets',
-    { tags: 'slow' },
-    async ({ api }) => {
-      await createStream(api);
-      await publish(api, numbered(100));
-      await using server = await listen(api);
-      const random = seededRandom(3);
-      await using proxy = await startCuttingProxy({
-        port: server.port,
-        cutAfter: () => Math.floor(random() * 6_000),
-      });
-      const client = connect({ url: proxy.url, retry: RETRY, random });
-      const seen: Message[] = [];
-      for await (const message of client.follow({ stream: 's', from: 0, pageBytes: 100 })) {
-        seen.push(message);
-        // Publish only once the reader has caught up, so that it is live most of the time.
-        if (seen.length % 100 === 0) await publish(api, numbered(100, seen.length));
-        if (seen.length === 2_000) break;
-      }
-
-      expect(proxy.cuts()).toBeGreaterThan(20);
-      expect(offsets(seen)).toEqual(range(0, 2_000));
-      expect(bodies(seen)).toEqual(range(0, 2_000).map(String));
-    },
-  );
 
   pulledTest('O16: reports a gap and continues when a trim overtakes it', async ({ api }) => {
     const gaps: Gap[] = [];

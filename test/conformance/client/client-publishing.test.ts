@@ -81,9 +81,9 @@ describe('a named publisher', () => {
     expect(outcomes.map(({ publishingId }) => publishingId)).toEqual(range(1, 1_001));
   });
 
-  test('D2 D12: retries after lost responses without loss, duplicates or reordering', {
-    tags: 'slow',
-  }, async ({ api }) => {
+  test('D2 D12: retries after lost responses without loss, duplicates or reordering', async ({
+    api,
+  }) => {
     await createStream(api);
     const random = seededRandom(7);
     const observed = observe(api, random, 2);

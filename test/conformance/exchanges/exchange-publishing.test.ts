@@ -172,9 +172,9 @@ describe('routing', () => {
 });
 
 describe('limits', () => {
-  test('X11: routes to 500 streams, and rejects a message with 501 destinations', {
-    tags: 'slow',
-  }, async ({ api }) => {
+  test('X11: routes to 500 streams, and rejects a message with 501 destinations', async ({
+    api,
+  }) => {
     await fanout(api, ...names(500));
     await bind(api, ['e', 'q0'], { key: 'again' });
     expect(Object.keys(outcomesOf(await send(api, 'e', {})).outcomes)).toHaveLength(500);

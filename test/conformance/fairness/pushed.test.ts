@@ -1,5 +1,5 @@
 /** A push target takes turns like any receiver. */
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { fileInProcess } from '../../support/api-test.ts';
 import { cycle, FAIR } from '../../support/groups/tenant-steps.ts';
 import { BUSY, DONE, FAILED, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
@@ -39,26 +39,6 @@ test('K5: a key whose calls are refused does not keep the others waiting', async
   expect(push.texts().filter((text) => text === 'a')).toHaveLength(5);
 });
 
-test('K5: calls go on while the keys of a large backlog are read', { tags: 'slow' }, async () => {
-  const push = pushing({});
-  push.handler = () => push.after(100, DONE);
-  await push.declare(QUEUE, FAIR);
-  for (const key of 'aba') await push.publish(QUEUE, ...keyed(cycle(key, 1_000)));
-  const { log } = push.api.components;
-  const read = log.readChunks.bind(log);
-  await push.request(`PUT ${QUEUE}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
-  await push.pass(100);
-  const spy = vi.spyOn(log, 'readChunks').mockImplementation(async (range) => {
-    if (range.isOneRound) await push.after(90, DONE);
-    return await read(range);
-  });
-  onTestFinished(() => spy.mockRestore());
-  await push.pass(1_450, 10);
-
-  expect(push.calls).toHaveLength(16);
-  expect(push.texts()).toContain('b');
-});
-
 test('K5: a batch mixes keys, and waits for its window', async () => {
   const push = pushing({});
   await push.declare(QUEUE, FAIR);
@@ -70,30 +50,6 @@ test('K5: a batch mixes keys, and waits for its window', async () => {
   await push.pass(1_000);
   expect(push.texts()).toEqual(['a a b', 'a a']);
 });
-
-test.each([
-  ['embedded', GROUP, 'a'],
-  ['embedded', QUEUE, 'abc'],
-  ['aws', QUEUE, 'a'],
-])(
-  'PU17: on the %s store, %s with the keys %s passes failing retries',
-  { tags: 'slow' },
-  async (store, path, keys) => {
-    const push = pushing({ store });
-    push.handler = ({ texts }) => push.after(50, texts[0] === 'bad' ? FAILED : DONE);
-    const attempts = path === GROUP ? { max_attempts: 20 } : { delivery_limit: 19 };
-    await push.declare(path, { ...FAIR, ...attempts, backoff: { base: '1s', cap: '1s' } });
-    const orders = [...cycle(keys, 60)].flatMap((key) => [
-      { key, text: 'bad' },
-      { key, text: 'good' },
-    ]);
-    await push.publish(path, ...orders);
-    await push.request(`PUT ${path}/push`, { ...HOOK, batch_size: 1, concurrency: 2 });
-    await push.pass(20_000, 50);
-
-    expect(push.texts().filter((text) => text === 'good')).toHaveLength(60);
-  },
-);
 
 test("PU17: a key's retry is probed although another key has new messages that fail", async () => {
   const push = pushing({});

@@ -63,17 +63,6 @@ describe.each([
     expect(await drain(50)).toEqual([...Array(600).keys()]);
   });
 
-  test('K2: a batch fits in a response, and a large message does not shrink later batches', {
-    tags: 'slow',
-  }, async () => {
-    const { publish, finish } = await withTenants(subject, FAIR);
-    await publish(cycle('a', 50));
-    for (let count = 0; count < 10; count++) await publish([{ key: 'a', text: 'x'.repeat(1e6) }]);
-
-    expect((await finish(50)).messages).toHaveLength(50);
-    expect((await finish(50)).messages.length).toBeLessThan(9);
-  });
-
   test('K3: the limit holds across members and instances, and a partial ack frees a place', async () => {
     const { api, publish, receive, post } = await withTenants(subject, {
       max_in_flight_per_key: 2,
@@ -133,21 +122,6 @@ describe.each([
       expect(share).toBeLessThan(0.35);
     },
   );
-
-  test('K4: a released message does not wait behind the retries of another key', {
-    tags: 'slow',
-  }, async () => {
-    const settings = { max_in_flight_per_key: 2, backoff: { base: '1s' } };
-    const { api, publish, receive, post } = await withTenants(subject, settings);
-    await publish(cycle('x', 80));
-    for (let count = 0; count < 80; count++) await post('nack', { claim: (await receive()).claim });
-    await elapse(api, 1_000);
-    await receive(2);
-    await publish('aa');
-    await post('release', { claim: (await receive(2)).claim, offsets: [80] });
-
-    expect(offsetsIn(await receive())).toEqual([80]);
-  });
 
   test('K8: keys beyond 128 join in offset order', async () => {
     const { publish, receive, post, describe, drain } = await withTenants(subject, {

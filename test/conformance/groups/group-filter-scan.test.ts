@@ -1,5 +1,4 @@
 /** A group whose filter matches little of a long stream. */
-// @module-tag slow
 import { expect } from 'vitest';
 import { inProcess } from '../../support/api-test.ts';
 import { createApiOn } from '../../support/faulty-api.ts';

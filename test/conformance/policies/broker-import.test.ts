@@ -1,4 +1,4 @@
-/** Imports of a broker's export. test/e2e/amqp/import.test.ts compares them with a running RabbitMQ. */
+/** Imports of a broker's export. test/e2e/amqp/import.full.test.ts compares them with a running RabbitMQ. */
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createApi } from '../../support/api.ts';
 import { fileInProcess } from '../../support/api-test.ts';

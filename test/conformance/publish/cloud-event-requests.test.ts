@@ -183,7 +183,7 @@ describe('limits', () => {
     expect(await nextOffset(api)).toBe(0);
   });
 
-  test('P6 CE1: a batch has at most 10 000 events', { tags: 'slow' }, async ({ api }) => {
+  test('P6 CE1: a batch has at most 10 000 events', async ({ api }) => {
     await createStream(api);
     const events = Array.from({ length: 10_000 }, () => 'a');
 
@@ -201,7 +201,7 @@ describe('limits', () => {
     expect(JSON.parse(page.text)).toHaveLength(10_000);
   });
 
-  test('P6 CE1: a request has at most 4 MiB', { tags: 'slow' }, async ({ api }) => {
+  test('P6 CE1: a request has at most 4 MiB', async ({ api }) => {
     await createStream(api);
     const [fits, exceeds] = [4 * MIB, 4 * MIB + 1].map((size) => bodyOfSize(BATCHES, size));
 

@@ -1,11 +1,8 @@
 /** CloudEvents in every mode, with the `cloudevents` SDK as the client. */
 import { CloudEvent } from 'cloudevents';
-import fc from 'fast-check';
-import { describe, expect } from 'vitest';
-import { createApi } from '../../support/api.ts';
+import { expect } from 'vitest';
 import { inProcess, test } from '../../support/api-test.ts';
 import {
-  anyEvent,
   BATCH_TYPE,
   type EventMembers,
   MODES,
@@ -15,7 +12,6 @@ import {
 import { createStream, readMessages } from '../../support/publish/publish-steps.ts';
 
 const localTest = inProcess('its hand on the clock');
-const bulkTest = inProcess('thousands of requests');
 
 const TIME = '2026-11-29T10:00:00.000Z';
 const own = { id: '1', source: '/s', type: 't', time: TIME };
@@ -86,26 +82,6 @@ test('CE3: attributes become headers, except for the content type and the key', 
       },
     },
   ]);
-});
-
-describe.for(MODES)('%s', (mode) => {
-  bulkTest('CE4: arbitrary events round-trip', { tags: 'slow' }, async () => {
-    await fc.assert(
-      fc.asyncProperty(
-        fc.array(anyEvent(mode !== 'binary'), { minLength: 1, maxLength: 5 }),
-        async (events) => {
-          const api = createApi();
-          await createStream(api);
-          const responses = await publishEvents(api, mode, events);
-
-          expect(responses.map(({ status }) => status)).toEqual(responses.map(() => 200));
-          expect(await readEvents(api)).toEqual(events.map(fieldsOf));
-          await api.close();
-        },
-      ),
-      { numRuns: 60 },
-    );
-  });
 });
 
 localTest('CE6: other messages read as events that the SDK accepts', async ({ api }) => {

@@ -208,9 +208,7 @@ describe('the publisher record', () => {
     });
   });
 
-  test('D9: is kept for 255 publishers, and an evicted one starts afresh', {
-    tags: 'slow',
-  }, async ({ api }) => {
+  test('D9: is kept for 255 publishers, and an evicted one starts afresh', async ({ api }) => {
     await createStream(api);
     const names = Array.from({ length: 255 }, (_, index) => `p${index}`);
     for (const publisher of names) await send(api, [100], { publisher });

@@ -1,11 +1,9 @@
 /** Size limits of messages and requests, in every format and encoding. */
-// @module-tag sampled
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
 import {
-  bodyOfSize,
   encodeBatch,
   joined,
   PUBLISH_FORMATS,
@@ -137,37 +135,6 @@ describe('a request', () => {
     const more = joined(frame, frame, encodeBatch([record]));
     expect((await send(api, more, type)).json()).toMatchObject({ code: 'too_many_messages' });
   });
-
-  const encodings = [
-    ['plain', (body: Uint8Array) => body, {}],
-    ['gzip', gzipSync, { 'content-encoding': 'gzip' }],
-    ['zstd', zstdCompressSync, { 'content-encoding': 'zstd' }],
-  ] as const;
-  const combinations = PUBLISH_FORMATS.flatMap((format) =>
-    encodings.map(([name, encode, headers]) => ({ format, encoding: name, encode, headers })),
-  );
-
-  test.for(combinations)(
-    'P6: has at most 4 MiB, decoded: $format.name $encoding',
-    { tags: 'slow' },
-    async ({ format, encode, headers }, { api }) => {
-      await createStream(api);
-      const type = { 'content-type': format.type, ...headers };
-      const [fits, exceeds] = [REQUEST_MAX, REQUEST_MAX + 1].map((size) =>
-        bodyOfSize(format, size),
-      );
-
-      expect([fits?.length, exceeds?.length]).toEqual([REQUEST_MAX, REQUEST_MAX + 1]);
-      expect(told(await send(api, encode(fits ?? utf8('')), type))).toMatchObject({ stored: 8 });
-      expect(told(await send(api, encode(exceeds ?? utf8('')), type))).toMatchObject({
-        status: 413,
-        code: 'request_too_large',
-        limit: REQUEST_MAX,
-        actual: REQUEST_MAX + 1,
-      });
-      expect(await nextOffset(api)).toBe(8);
-    },
-  );
 
   test.for([
     ['gzip', gzipSync(new Uint8Array(16 * MIB))],

@@ -42,9 +42,9 @@ localTest('P1 P3: the response reports the offsets, timestamp and counts', async
   expect(await readTexts(api)).toEqual(['0', '1', '2', '3', '4']);
 });
 
-test('P1: concurrent publishers leave no gap, and each request stays contiguous', {
-  tags: 'slow',
-}, async ({ api }) => {
+test('P1: concurrent publishers leave no gap, and each request stays contiguous', async ({
+  api,
+}) => {
   await createStream(api);
   const requests = Array.from({ length: 1_000 }, (_, index) => index);
   const responses = await Promise.all(

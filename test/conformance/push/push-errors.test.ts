@@ -159,9 +159,7 @@ test('PU19: the reason of a nack cannot pass for an error', async () => {
   );
 });
 
-test('S13: a group says that it has stopped at its limit of waiting keys', {
-  tags: 'slow',
-}, async () => {
+test('S13: a group says that it has stopped at its limit of waiting keys', async () => {
   const { declare, publish, request } = pushing({});
   await declare(GROUP, { ordering: 'key', backoff: { base: '1h', cap: '1h' } });
   for (let round = 0; round < 10; round++) {

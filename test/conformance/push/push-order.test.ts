@@ -90,7 +90,7 @@ describe.each(STORES)('%s', (store) => {
     expect(await push.openClaims()).toBe(1);
   });
 
-  test('PU7 Q3: a claim for many calls passes no parked message', { tags: 'slow' }, async () => {
+  test('PU7 Q3: a claim for many calls passes no parked message', async () => {
     const push = await source(QUEUE, { max_priority: 3 });
     push.handler = () => push.after(1_000, DONE);
     // Each description moves the new message into a row, and rows beyond the first 32 are parked.

@@ -1,8 +1,7 @@
 /** Dead-lettering from queues and groups. */
 import { expect } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import type { Api } from '../../support/api.ts';
-import { inProcess, test } from '../../support/api-test.ts';
+import { test } from '../../support/api-test.ts';
 import {
   deadTo,
   elapse,
@@ -14,8 +13,7 @@ import {
   textsIn,
   withBackOff,
 } from '../../support/queues/queue-steps.ts';
-
-const timed = inProcess('its hand on the clock');
+import { fullQueues, timed } from './dead-letter-steps.ts';
 
 const COPIED = { text: 'm', routing_key: 'k', headers: { CC: ['a'], BCC: ['blind'] } };
 const TO_DLX = { dead_letter_exchange: 'dlx' };
@@ -215,16 +213,6 @@ test('DL5: a loop of alternating reasons ends', async ({ api }) => {
   expect(await a.describe()).toMatchObject({ depth: 0, dropped: 1 });
 });
 
-async function fullQueues(api: Api, count: number, targetOf: (n: number) => number) {
-  const queues = [];
-  for (let n = 0; n < count; n++) {
-    const q = await newQueue(api, `q${n}`, { max_length: 1, ...deadTo(`q${targetOf(n)}`) });
-    await q.publish(`m${n}`);
-    queues.push(q);
-  }
-  return queues;
-}
-
 timed.for([2, 3])(
   'DL5: a ring of %i full queues drops the oldest message',
   async (size, { api }) => {
@@ -282,20 +270,6 @@ test('DL7: a published history is discarded', async ({ api }) => {
   await q.publish(...(await dead.peek()));
   await q.nack(false);
   expect(await dead.deaths()).toMatchObject(Array(2).fill([{ queue: 'q', count: 1 }]));
-});
-
-timed('DL8: one publish moves a chain of 200 full queues', { tags: 'slow' }, async ({ api }) => {
-  const chain = await fullQueues(api, 200, (n) => n + 1);
-  await chain[0]?.publish('new');
-  expect(await chain[199]?.texts()).toEqual(['m198']);
-  expect(await chain[1]?.texts()).toEqual(['m0']);
-});
-
-timed('DL8: two queues reject 10,000 messages to each other', { tags: 'slow' }, async ({ api }) => {
-  const both = [await newQueue(api, 'a', deadTo('b')), await newQueue(api, 'b', deadTo('a'))];
-  for (const q of both) await q.publish(...Array(10_000).fill('m'));
-  for (const q of both) expect(await q.nack(false, 10_000)).toHaveLength(10_000);
-  for (const q of both) expect(await q.describe()).toMatchObject({ depth: 10_000, dropped: 0 });
 });
 
 test('DL1: a stream can be the target', async ({ api }) => {

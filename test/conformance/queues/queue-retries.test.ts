@@ -1,47 +1,12 @@
-/** Backoff, delayed nacks, the default lease, and the reasons that travel with dead letters. */
-import fc from 'fast-check';
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { type ApiOptions, createApi } from '../../support/api.ts';
+import { describe, expect, test } from 'vitest';
 import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
-import { deadTo, elapse, newQueue, ok, textsIn, urgent } from '../../support/queues/queue-steps.ts';
+import { deadTo, elapse, ok, textsIn } from '../../support/queues/queue-steps.ts';
+import { queueWith } from './retry-steps.ts';
 
 fileInProcess('its hand on the clock');
 
 const BACKOFF = { backoff: { base: '10s', factor: 2, cap: '30s' } };
-
-async function queueWith(options: ApiOptions, settings: object) {
-  const api = createApi(options);
-  onTestFinished(() => api.close());
-  const dead = await newQueue(api, 'dead');
-  const queue = await newQueue(api, 'q', settings);
-  /** Nacks the next message. Returns its text. */
-  const fail = async (fields: object = {}) => {
-    const received = await queue.receive({ max: 1 });
-    if (received.claim) await queue.post('nack', { claim: received.claim, ...fields });
-    return textsIn(received)[0];
-  };
-  return { api, queue, dead, fail };
-}
-
-/** Publishes, compares a receive with the model, and acknowledges or delays each message. */
-async function checkReceive(queue, model, { priorities, max, delaysS, nowMs }) {
-  const { waiting } = model;
-  if (priorities.length > 0) await queue.publish(...priorities.map((one) => urgent('m', one)));
-  for (const priority of priorities) waiting.set(model.next++, { priority, dueMs: 0 });
-  const due = [...waiting].filter(([, { dueMs }]) => dueMs <= nowMs);
-  due.sort(([a, x], [b, y]) => y.priority - x.priority || a - b);
-  const { claim, messages } = await queue.receive({ max });
-  expect(messages.map(({ offset }) => offset)).toEqual(due.slice(0, max).map(([at]) => at));
-  for (const [at, { offset }] of messages.entries()) {
-    const [settlement, delay] = [{ claim, offsets: [offset] }, 3_000 * (delaysS[at] - 1)];
-    waiting.get(offset).dueMs = nowMs + delay;
-    if (delay < 0) waiting.delete(offset);
-    await (delay < 0
-      ? queue.post('ack', settlement)
-      : queue.post('nack', { ...settlement, delay }));
-  }
-}
 
 describe.each(STORES)('%s', (store) => {
   test('Q12: a nacked message waits for its backoff, while later ones are delivered', async () => {
@@ -82,20 +47,6 @@ describe.each(STORES)('%s', (store) => {
     await api.clock.advance(10_000);
 
     expect(textsIn(await waiting)).toEqual(['a']);
-  });
-
-  test('Q12: a retry keeps its priority, behind any number of earlier retries', {
-    tags: 'slow',
-  }, async () => {
-    const { api, queue, fail } = await queueWith({ store }, { max_priority: 9 });
-    await queue.publish(...Array(70).fill(urgent('low', 1)));
-    for (let at = 0; at < 70; at++) await fail({ delay: 1_000 + at });
-    await queue.publish(urgent('high', 9), urgent('mid', 5));
-    await fail({ delay: '2s' });
-
-    await elapse(api, 2_000);
-
-    expect(textsIn(await queue.receive({ max: 3 }))).toEqual(['high', 'mid', 'low']);
   });
 
   test.each([
@@ -146,30 +97,6 @@ describe.each(STORES)('%s', (store) => {
       value: BACKOFF.backoff,
       source: 'policy:p',
     });
-  });
-
-  test('Q12: receives follow priority and offset among the messages that are due', {
-    tags: 'slow',
-  }, async () => {
-    const step = fc.record({
-      priorities: fc.array(fc.nat(2), { maxLength: 12 }),
-      max: fc.integer({ min: 1, max: 4 }),
-      delaysS: fc.array(fc.nat(6), { minLength: 4, maxLength: 4 }),
-      passS: fc.nat(1),
-    });
-    const property = fc.asyncProperty(
-      fc.array(step, { minLength: 40, maxLength: 40 }),
-      async (steps) => {
-        const { api, queue } = await queueWith({ store }, { max_priority: 2 });
-        const model = { waiting: new Map(), next: 0 };
-        for (const one of steps) {
-          await checkReceive(queue, model, { ...one, nowMs: api.clock.nowMs() });
-          await elapse(api, 1_000 * one.passS);
-        }
-        expect((await queue.describe()).depth).toBe(model.waiting.size);
-      },
-    );
-    await fc.assert(property, { seed: 12, numRuns: 3, endOnFailure: true });
   });
 
   test('DL10: a dead letter has the last stated reason, from a queue and from a group', async () => {

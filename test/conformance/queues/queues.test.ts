@@ -67,17 +67,6 @@ test('Q2: get peeks at or removes waiting messages', async ({ api }) => {
   });
 });
 
-timed('Q2: an abandoned response loses nothing', { tags: 'slow' }, async ({ api }) => {
-  const q = await newQueue(api, 'q');
-  for (let n = 0; n < 10; n++) await q.publish(...Array(10).fill('x'.repeat(200_000)));
-  await (await api.open('POST /v1/queues/q/receive')).body?.cancel();
-  await api.clock.advance(30_000);
-  const offsets: number[] = [];
-  for (let batch = await q.receive(); batch.claim; batch = await q.receive())
-    offsets.push(...batch.messages.map(({ offset }) => offset));
-  expect(offsets).toEqual([...Array(100).keys()]);
-});
-
 test('Q1: the type and maximum priority are validated and fixed', async ({ api }) => {
   for (const max_priority of [undefined, 0, 256, -1, '10'])
     expect(

@@ -234,22 +234,18 @@ localTest('LR3: follow=true sends only matching lines', async ({ api }) => {
   await lines.cancel();
 });
 
-localTest(
-  'LR5: a follower that disconnects during a scan stops the scan',
-  { tags: 'slow' },
-  async () => {
-    const { api, scans } = createWatched();
-    await createStream(api);
-    const text = 'x'.repeat(1_000_000);
-    for (const _publish of range(0, 20)) await publish(api, [{ text }, { text }]);
-    const events = await openEvents(api, { from: 0, filter: 'foo' });
-    const next = events.next().catch(() => undefined);
-    while (scans.length < 3) await new Promise((resolve) => setImmediate(resolve));
-    await events.cancel();
-    await next;
-    await settle();
+localTest('LR5: a follower that disconnects during a scan stops the scan', async () => {
+  const { api, scans } = createWatched();
+  await createStream(api);
+  const text = 'x'.repeat(1_000_000);
+  for (const _publish of range(0, 20)) await publish(api, [{ text }, { text }]);
+  const events = await openEvents(api, { from: 0, filter: 'foo' });
+  const next = events.next().catch(() => undefined);
+  while (scans.length < 3) await new Promise((resolve) => setImmediate(resolve));
+  await events.cancel();
+  await next;
+  await settle();
 
-    expect(scans.length).toBeLessThan(8);
-    expect(api.clock.waiting()).toBe(0);
-  },
-);
+  expect(scans.length).toBeLessThan(8);
+  expect(api.clock.waiting()).toBe(0);
+});

@@ -139,9 +139,7 @@ describe('the newest chunk', () => {
   });
 });
 
-test('O4 O13: every offset resolves exactly, wherever its chunk begins', { tags: 'slow' }, async ({
-  api,
-}) => {
+test('O4 O13: every offset resolves exactly, wherever its chunk begins', async ({ api }) => {
   await createStream(api);
   for (let first = 0; first < 1_000; first += 32) {
     await publish(api, numbered(Math.min(32, 1_000 - first), first));

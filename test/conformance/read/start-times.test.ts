@@ -190,19 +190,15 @@ localTest('O18 O8: a clock that is set back yields the running maximum', async (
   expect(await startOf(api, 'ts:2026-11-29T10:00:06Z')).toBe(2);
 });
 
-localTest(
-  'O8: each of many messages is found by its timestamp',
-  { tags: 'slow' },
-  async ({ api }) => {
-    await createStream(api);
-    const times = range(0, 300).map((n) => at('10:00:00') + n * 10);
-    await publishAt(api, ...times);
+localTest('O8: each of many messages is found by its timestamp', async ({ api }) => {
+  await createStream(api);
+  const times = range(0, 300).map((n) => at('10:00:00') + n * 10);
+  await publishAt(api, ...times);
 
-    for (const [n, time] of times.entries()) {
-      expect(offsetsOf(await readPage(api, { from: `ts:${time - 9}`, limit: 1 }))).toEqual([n]);
-      expect((await read(api, { from: `ts:${time}`, limit: 1 })).json()).toMatchObject({
-        next: n + 1,
-      });
-    }
-  },
-);
+  for (const [n, time] of times.entries()) {
+    expect(offsetsOf(await readPage(api, { from: `ts:${time - 9}`, limit: 1 }))).toEqual([n]);
+    expect((await read(api, { from: `ts:${time}`, limit: 1 })).json()).toMatchObject({
+      next: n + 1,
+    });
+  }
+});

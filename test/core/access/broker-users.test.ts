@@ -31,9 +31,7 @@ test.each([
   expect(patternsOfRegex(regex)).toEqual(patterns);
 });
 
-test('A14: a translation matches exactly the names that its expression matches', {
-  tags: 'slow',
-}, () => {
+test('A14: a translation matches exactly the names that its expression matches', () => {
   const text = (parts, maxLength) =>
     fc.array(fc.constantFrom(...parts), { minLength: 1, maxLength }).map((all) => all.join(''));
   const regexes = text('a a b \\. \\* .* . ^ $ | ( ) (a|b) ? + *'.split(' '), 6);

@@ -58,9 +58,7 @@ const destinations = fc.dictionary(
   { minKeys: 2, maxKeys: 12 },
 );
 
-test('X1: removing a destination moves only its keys, and restoring it moves them back', {
-  tags: 'slow',
-}, () => {
+test('X1: removing a destination moves only its keys, and restoring it moves them back', () => {
   fc.assert(
     fc.property(destinations, fc.nat(), (weights, which) => {
       const ids = Object.keys(weights);

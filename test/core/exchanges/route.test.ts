@@ -211,7 +211,7 @@ describe('stale bindings to a deleted destination whose name was reused', () => 
   });
 });
 
-test('X1: a topic exchange with ten thousand patterns visits only a few', { tags: 'slow' }, () => {
+test('X1: a topic exchange with ten thousand patterns visits only a few', () => {
   const words = ['eu', 'us', 'asia', 'quake', 'wave', '*', '#'];
   const word = (at: number) => words[at % words.length] ?? '';
   const bindings = Array.from({ length: 10_000 }, (_, at) =>

@@ -124,7 +124,7 @@ describe('within a polygon', () => {
     expect(found).toEqual([isWithin, isWithin, isWithin, isWithin]);
   });
 
-  test('G4: each point is in only one of two polygons that share an edge', { tags: 'slow' }, () => {
+  test('G4: each point is in only one of two polygons that share an edge', () => {
     const integers = fc.integer({ min: 0, max: 4 });
     const corner = fc.tuple(integers, integers).map(([lat, lon]) => at(lat, lon));
     fc.assert(

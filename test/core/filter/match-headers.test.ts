@@ -152,9 +152,7 @@ function naively(headers: Record<string, string> | undefined, filter: MessageFil
   return filter.match === 'all' ? !holds.includes(false) : holds.includes(true);
 }
 
-test('F3 F4 F5 F7: the matcher agrees with the naive implementation for any filter and headers', {
-  tags: 'slow',
-}, () => {
+test('F3 F4 F5 F7: the matcher agrees with the naive implementation for any filter and headers', () => {
   const text = fc.constantFrom('', 'a', 'b', 'ab', 'a,b', '"', '\\', 'é', '\u2028', '1', '1.0');
   const name = fc.constantFrom('x-stream-filter-value', 'x', 'a', '"', 'é\\');
   const part: fc.Arbitrary<FilterPart> = fc.oneof(

@@ -15,7 +15,7 @@ test.each<[string, Record<string, string>]>([
   expect(Object.fromEntries(outerNumbers(text))).toEqual(numbers);
 });
 
-test('F3: finds exactly the numeric fields of any object', { tags: 'slow' }, () => {
+test('F3: finds exactly the numeric fields of any object', () => {
   const fields = fc.dictionary(fc.string(), fc.jsonValue());
   const spaces = fc.constantFrom(undefined, 1, '\t');
   fc.assert(

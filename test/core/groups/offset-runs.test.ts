@@ -40,7 +40,7 @@ function checkForm(runs: OffsetRuns): void {
 }
 
 describe('sets of offsets', () => {
-  test('behave like sets of numbers', { tags: 'slow' }, () => {
+  test('behave like sets of numbers', () => {
     fc.assert(
       fc.property(offsets, offsets, fc.nat(60), (left, right, at) => {
         const [a, b] = [new Set(left), new Set(right)];

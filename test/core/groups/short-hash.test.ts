@@ -13,7 +13,7 @@ test('the hash is 16 hex digits, and stable across versions', () => {
   `);
 });
 
-test('similar strings do not collide', { tags: 'slow' }, () => {
+test('similar strings do not collide', () => {
   const texts = Array.from({ length: 200_000 }, (_, index) => `worker-${index}`);
   const hashes = new Set(texts.map(shortHash));
   expect(hashes.size).toBe(texts.length);

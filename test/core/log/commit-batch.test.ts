@@ -125,7 +125,7 @@ const base = (state: StreamState | undefined) => {
 };
 
 describe('a batch of appends', () => {
-  test('P1 P11 D2: is equivalent to committing them one by one', { tags: 'slow' }, () => {
+  test('P1 P11 D2: is equivalent to committing them one by one', () => {
     fc.assert(
       fc.property(anyState, fc.array(anyAppend, { maxLength: 12 }), (state, appends) => {
         expect(planCommit(base(state), appends)).toEqual(commitEach(state, appends));

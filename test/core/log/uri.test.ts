@@ -61,7 +61,7 @@ const piece = fc.constantFrom(
 );
 const pieces = fc.array(piece, { minLength: 1, maxLength: 6 }).map((parts) => parts.join(''));
 
-test('CE2: the CloudEvents SDK accepts every URI that is accepted here', { tags: 'slow' }, () => {
+test('CE2: the CloudEvents SDK accepts every URI that is accepted here', () => {
   const isTaken = (attributes: object) => {
     try {
       return new CloudEvent({ type: 't', source: 's', ...attributes }).validate();

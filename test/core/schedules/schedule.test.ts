@@ -44,7 +44,7 @@ test.for(ZONES)('SC4: in %s, a year has 365 daily runs and a run for each minute
   expect(count('* * * * *')).toBe(525_600);
 });
 
-test('SC3: counting the missed occurrences equals stepping through them', { tags: 'slow' }, () => {
+test('SC3: counting the missed occurrences equals stepping through them', () => {
   const timings = fc.oneof(
     fc.record({ every: fc.integer({ min: 1_000, max: DAY }) }),
     fc.record({

@@ -34,9 +34,7 @@ test.for([
   expect(parse({ cron }).timing.cron).toBe(stored);
 });
 
-test('SC1: the released build runs a wrapped range at the values that counting onwards gives', {
-  tags: 'slow',
-}, () => {
+test('SC1: the released build runs a wrapped range at the values that counting onwards gives', () => {
   const fields = fc.constantFrom(
     { size: 60, min: 0, text: (range) => `${range} 0 1 1 *`, of: (date) => date.getUTCMinutes() },
     { size: 24, min: 0, text: (range) => `0 ${range} 1 1 *`, of: (date) => date.getUTCHours() },
@@ -150,9 +148,7 @@ test('SC4: ordinary timings get no warning', () => {
   for (const every of ['1m', 'PT5M', '30D', '1w', '1500ms', 1_500, 60_000]) expectPlain({ every });
 });
 
-test('SC4: an expression of the released build is stored unchanged, and each suggestion is plain', {
-  tags: 'slow',
-}, () => {
+test('SC4: an expression of the released build is stored unchanged, and each suggestion is plain', () => {
   const list = (...elements) =>
     fc.array(fc.constantFrom(...elements), { minLength: 1, maxLength: 2 }).map(String);
   const expressions = fc

@@ -1,11 +1,9 @@
 import { defineConfig } from 'vitest/config';
-import { TURN_TAGS } from '../../suites/turns.ts';
 
 /** Thousands of connections to one server. Needs Linux, to count the server's open files in /proc. */
 export default defineConfig({
   test: {
     root: '.',
-    tags: TURN_TAGS,
     include: ['test/e2e/crowd/**/*.test.ts'],
     pool: 'forks',
     fileParallelism: false,

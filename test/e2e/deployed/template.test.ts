@@ -20,6 +20,7 @@ import { connect } from '../../../lib/client/connect.ts';
 import { osls, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { pythonTool, run } from '../../../scripts/local/tools.ts';
 import { IS_FULL } from '../../support/full-run.ts';
+import { fullTest } from '../../support/full-test.ts';
 import { runScript } from '../../support/run-script.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { createUser } from './account.ts';
@@ -84,7 +85,7 @@ test('the emulator deploys a SAM template', async () => {
   expect(await waitUntilStackCreateComplete(waiter, stack)).toMatchObject({ state: 'SUCCESS' });
 });
 
-test('by default it retains data, expires throttled runs and has no dashboard', async () => {
+fullTest('by default it retains data, expires throttled runs and has no dashboard', async () => {
   const resources = await lintedResources();
 
   const retained = { DeletionPolicy: 'RetainExceptOnCreate', UpdateReplacePolicy: 'Retain' };
@@ -110,7 +111,7 @@ test('with undelete_days 0, earlier versions and delete markers still expire', a
   });
 });
 
-test('varve deploy warns of a --param that changes nothing', async () => {
+fullTest('varve deploy warns of a --param that changes nothing', async () => {
   using folder = temporaryFolder();
   const params = ['log_days=7', 'memory_mb=1024', 'undelete_days=0'].map((one) => `--param=${one}`);
   const { output } = await runScript(
@@ -121,37 +122,36 @@ test('varve deploy warns of a --param that changes nothing', async () => {
   expect(output.match(/--param \w+ has no effect/g)).toEqual(['--param log_days has no effect']);
 });
 
-test('with all options it has a regional dashboard, and the guide lists every alarm', {
-  tags: 'turn-1',
-}, async () => {
-  const resources = await lintedResources(
-    '--param=dashboard=true',
-    '--param=http_api=enabled',
-    '--param=scoped_api=enabled',
-    ...COMPANY,
-  );
+fullTest(
+  'with all options it has a regional dashboard, and the guide lists every alarm',
+  async () => {
+    const resources = await lintedResources(
+      '--param=dashboard=true',
+      '--param=http_api=enabled',
+      '--param=scoped_api=enabled',
+      ...COMPANY,
+    );
 
-  expectCompanySettings(resources);
-  const { DashboardName, DashboardBody } = resources.Dashboard.Properties;
-  expect(DashboardName['Fn::Sub']).toContain('AWS::Region');
-  const [body, { ServingTable }] = DashboardBody['Fn::Sub'];
-  expect(JSON.parse(body).widgets).not.toHaveLength(0);
-  expect(ServingTable).toEqual(
-    resources.ApiLambdaFunction.Properties.Environment.Variables.VARVE_TABLE,
-  );
-  const guide = readFileSync('docs/reference/alarms.md', 'utf8');
-  const alarms = propertiesOf(resources, 'AWS::CloudWatch::Alarm');
-  expect(alarms.map(({ MetricName }) => MetricName)).toEqual(
-    expect.arrayContaining(['Errors', 'Faults', '5xx']),
-  );
-  for (const { AlarmName } of alarms) {
-    expect(guide).toContain(`\`${AlarmName.replace('varve-prod-', '')}\``);
-  }
-});
+    expectCompanySettings(resources);
+    const { DashboardName, DashboardBody } = resources.Dashboard.Properties;
+    expect(DashboardName['Fn::Sub']).toContain('AWS::Region');
+    const [body, { ServingTable }] = DashboardBody['Fn::Sub'];
+    expect(JSON.parse(body).widgets).not.toHaveLength(0);
+    expect(ServingTable).toEqual(
+      resources.ApiLambdaFunction.Properties.Environment.Variables.VARVE_TABLE,
+    );
+    const guide = readFileSync('docs/reference/alarms.md', 'utf8');
+    const alarms = propertiesOf(resources, 'AWS::CloudWatch::Alarm');
+    expect(alarms.map(({ MetricName }) => MetricName)).toEqual(
+      expect.arrayContaining(['Errors', 'Faults', '5xx']),
+    );
+    for (const { AlarmName } of alarms) {
+      expect(guide).toContain(`\`${AlarmName.replace('varve-prod-', '')}\``);
+    }
+  },
+);
 
-test('a JWT stage opens only its Function URL, and only with token settings', {
-  tags: 'turn-0',
-}, async () => {
+fullTest('a JWT stage opens only its Function URL, and only with token settings', async () => {
   const jwt = ['--param=url_authorizer=jwt', '--param=http_api=enabled'];
   await expect(lintedResources(...jwt)).rejects.toThrow('VARVE_JWT_ISSUER');
 
@@ -192,91 +192,99 @@ test.each([
   });
 });
 
-test('varve template passes cfn-lint, and deploys in one step under any stage name', async () => {
-  using folder = temporaryFolder();
-  const { endpoint } = stageOfRun();
-  const flags = [
-    '--stage=local',
-    '--param=scoped_api=enabled',
-    // The emulator has no such key.
-    ...COMPANY.filter((flag) => !flag.includes('kms')),
-    '--param=dashboard=true',
-    `--out=${folder.path}`,
-    '--json',
-  ];
-  const { output } = await runScript(['lib/cli/varve.ts', 'template', ...flags]).result;
-  expect(JSON.parse(output).notes.join()).toMatch(/PushInvocations to 2.*DeletionProtection=false/);
-  const file = join(folder.path, 'template.json');
-  await run(cfnLint, [file, '--regions', ...REGIONS, '--ignore-checks', 'W3005']);
-  const TemplateBody = readFileSync(file, 'utf8');
-  expect(TemplateBody).toContain(BOUNDARY);
-  expect(TemplateBody).not.toMatch(/xx[a-z]+xx|varve-local/i);
-  // Pipelines written for 0.2 pass the template inline, so it must fit with the options of that release.
-  const released = JSON.stringify(JSON.parse(TemplateBody), (key, value) =>
-    /Scope|^(?:AccountPolicy|VpcConfig|PermissionsBoundary|ManagedPolicyArns)$/.test(key)
-      ? undefined
-      : value,
-  );
-  expect(Buffer.byteLength(released)).toBeLessThan(51_200);
-
-  const s3 = new S3Client({ ...ownerOf(endpoint), forcePathStyle: true });
-  await s3.send(new CreateBucketCommand({ Bucket: 'code' }));
-  for (const path of JSON.parse(output).files) {
-    const Key = `varve/${basename(path)}`;
-    await s3.send(new PutObjectCommand({ Bucket: 'code', Key, Body: readFileSync(path) }));
-  }
-  const client = new CloudFormationClient(ownerOf(endpoint));
-  const Parameters = Object.entries({ Stage: 'app', CodeBucket: 'code' }).map(
-    ([ParameterKey, ParameterValue]) => ({ ParameterKey, ParameterValue }),
-  );
-  const stack = { StackName: 'app', Capabilities: ['CAPABILITY_IAM'] };
-  const TemplateURL = `${endpoint}/code/varve/template.json`;
-  const readsOnly = [...Parameters, { ParameterKey: 'TableReadUnits', ParameterValue: '4' }];
-  await expect(
-    client.send(new CreateStackCommand({ ...stack, TemplateURL, Parameters: readsOnly })),
-  ).rejects.toThrow('TableWriteUnits both');
-  await client.send(new CreateStackCommand({ ...stack, TemplateURL, Parameters }));
-  await waitUntilStackCreateComplete({ client, minDelay: 1, maxDelay: 1, maxWaitTime: 60 }, stack);
-
-  const { Exports } = await client.send(new ListExportsCommand({}));
-  const exported = (name) => Exports.find(({ Name }) => Name === `varve-app-${name}`).Value;
-  const credentials = await createUser(endpoint, 'app', [exported('ClientPolicyArn')]);
-  const varve = connect({
-    url: functionUrlOn(endpoint, exported('Url')),
-    fetch: signedFetch({ region: REGION, credentials }),
-  });
-  await varve.stream('orders').declare();
-  expect(await varve.stream('orders').publish({ text: 'one' })).toMatchObject({ start: 0 });
-  expect(exported('TableName')).toBe('varve-app');
-
-  const scoped = {
-    credentials: await createUser(endpoint, 'scoped', [exported('ScopedClientPolicyArn')]),
-  };
-  const send = signedFetch({ region: REGION, ...scoped });
-  const describeAt = (name) =>
-    connect({ url: functionUrlOn(endpoint, exported(name)), fetch: send })
-      .stream('orders')
-      .describe();
-  expect(await describeAt('ScopedUrl')).toMatchObject({ name: 'orders' });
-  await expect(describeAt('Url')).rejects.toMatchObject({ status: 403 });
-  const lambda = new LambdaClient({ ...ownerOf(endpoint), ...scoped });
-  await expect(
-    lambda.send(new InvokeCommand({ FunctionName: 'varve-app-scoped' })),
-  ).rejects.toMatchObject({ $metadata: { httpStatusCode: 403 } });
-
-  const doctor = async () =>
-    (
-      await runScript(['lib/cli/varve.ts', 'doctor', '--stage=app'], ownerEnvironment(endpoint))
-        .result
-    ).output;
-  expect(await doctor()).toContain('varve-app-scoped exists');
-  for (const [Command, detail] of [
-    [DeleteFunctionUrlConfigCommand, 'has no Function URL'],
-    [DeleteFunctionCommand, 'does not exist'],
-  ]) {
-    await new LambdaClient(ownerOf(endpoint)).send(
-      new Command({ FunctionName: 'varve-app-scoped' }),
+fullTest(
+  'varve template passes cfn-lint, and deploys in one step under any stage name',
+  async () => {
+    using folder = temporaryFolder();
+    const { endpoint } = stageOfRun();
+    const flags = [
+      '--stage=local',
+      '--param=scoped_api=enabled',
+      // The emulator has no such key.
+      ...COMPANY.filter((flag) => !flag.includes('kms')),
+      '--param=dashboard=true',
+      `--out=${folder.path}`,
+      '--json',
+    ];
+    const { output } = await runScript(['lib/cli/varve.ts', 'template', ...flags]).result;
+    expect(JSON.parse(output).notes.join()).toMatch(
+      /PushInvocations to 2.*DeletionProtection=false/,
     );
-    expect(await doctor()).toContain(`failed   function scoped: varve-app-scoped ${detail}`);
-  }
-});
+    const file = join(folder.path, 'template.json');
+    await run(cfnLint, [file, '--regions', ...REGIONS, '--ignore-checks', 'W3005']);
+    const TemplateBody = readFileSync(file, 'utf8');
+    expect(TemplateBody).toContain(BOUNDARY);
+    expect(TemplateBody).not.toMatch(/xx[a-z]+xx|varve-local/i);
+    // Pipelines written for 0.2 pass the template inline, so it must fit with the options of that release.
+    const released = JSON.stringify(JSON.parse(TemplateBody), (key, value) =>
+      /Scope|^(?:AccountPolicy|VpcConfig|PermissionsBoundary|ManagedPolicyArns)$/.test(key)
+        ? undefined
+        : value,
+    );
+    expect(Buffer.byteLength(released)).toBeLessThan(51_200);
+
+    const s3 = new S3Client({ ...ownerOf(endpoint), forcePathStyle: true });
+    await s3.send(new CreateBucketCommand({ Bucket: 'code' }));
+    for (const path of JSON.parse(output).files) {
+      const Key = `varve/${basename(path)}`;
+      await s3.send(new PutObjectCommand({ Bucket: 'code', Key, Body: readFileSync(path) }));
+    }
+    const client = new CloudFormationClient(ownerOf(endpoint));
+    const Parameters = Object.entries({ Stage: 'app', CodeBucket: 'code' }).map(
+      ([ParameterKey, ParameterValue]) => ({ ParameterKey, ParameterValue }),
+    );
+    const stack = { StackName: 'app', Capabilities: ['CAPABILITY_IAM'] };
+    const TemplateURL = `${endpoint}/code/varve/template.json`;
+    const readsOnly = [...Parameters, { ParameterKey: 'TableReadUnits', ParameterValue: '4' }];
+    await expect(
+      client.send(new CreateStackCommand({ ...stack, TemplateURL, Parameters: readsOnly })),
+    ).rejects.toThrow('TableWriteUnits both');
+    await client.send(new CreateStackCommand({ ...stack, TemplateURL, Parameters }));
+    await waitUntilStackCreateComplete(
+      { client, minDelay: 1, maxDelay: 1, maxWaitTime: 60 },
+      stack,
+    );
+
+    const { Exports } = await client.send(new ListExportsCommand({}));
+    const exported = (name) => Exports.find(({ Name }) => Name === `varve-app-${name}`).Value;
+    const credentials = await createUser(endpoint, 'app', [exported('ClientPolicyArn')]);
+    const varve = connect({
+      url: functionUrlOn(endpoint, exported('Url')),
+      fetch: signedFetch({ region: REGION, credentials }),
+    });
+    await varve.stream('orders').declare();
+    expect(await varve.stream('orders').publish({ text: 'one' })).toMatchObject({ start: 0 });
+    expect(exported('TableName')).toBe('varve-app');
+
+    const scoped = {
+      credentials: await createUser(endpoint, 'scoped', [exported('ScopedClientPolicyArn')]),
+    };
+    const send = signedFetch({ region: REGION, ...scoped });
+    const describeAt = (name) =>
+      connect({ url: functionUrlOn(endpoint, exported(name)), fetch: send })
+        .stream('orders')
+        .describe();
+    expect(await describeAt('ScopedUrl')).toMatchObject({ name: 'orders' });
+    await expect(describeAt('Url')).rejects.toMatchObject({ status: 403 });
+    const lambda = new LambdaClient({ ...ownerOf(endpoint), ...scoped });
+    await expect(
+      lambda.send(new InvokeCommand({ FunctionName: 'varve-app-scoped' })),
+    ).rejects.toMatchObject({ $metadata: { httpStatusCode: 403 } });
+
+    const doctor = async () =>
+      (
+        await runScript(['lib/cli/varve.ts', 'doctor', '--stage=app'], ownerEnvironment(endpoint))
+          .result
+      ).output;
+    expect(await doctor()).toContain('varve-app-scoped exists');
+    for (const [Command, detail] of [
+      [DeleteFunctionUrlConfigCommand, 'has no Function URL'],
+      [DeleteFunctionCommand, 'does not exist'],
+    ]) {
+      await new LambdaClient(ownerOf(endpoint)).send(
+        new Command({ FunctionName: 'varve-app-scoped' }),
+      );
+      expect(await doctor()).toContain(`failed   function scoped: varve-app-scoped ${detail}`);
+    }
+  },
+);

@@ -12,6 +12,7 @@ import { expect, test } from 'vitest';
 import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
 import { osls, ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
+import { fullTest } from '../../support/full-test.ts';
 import { runScript } from '../../support/run-script.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { stageOfRun } from './stage.ts';
@@ -66,9 +67,7 @@ async function failDeployment(stage) {
   return deployed.catch(({ stderr }) => stderr);
 }
 
-test('a failed first deployment leaves no table, and the second protects its own', {
-  tags: 'turn-3',
-}, async () => {
+fullTest('a failed first deployment leaves no table, and the second protects its own', async () => {
   const describe = () =>
     new DynamoDBClient(ownerOf(endpoint)).send(
       new DescribeTableCommand({ TableName: 'varve-first' }),
@@ -112,13 +111,13 @@ test('a failed first deployment leaves no table, and the second protects its own
   expect(await varve('remove', '--stage=first', '--yes')).toMatchObject({ code: 0 });
 });
 
-test('U5: a failed deployment leaves the layout as it is', { tags: 'turn-4' }, async () => {
+fullTest('U5: a failed deployment leaves the layout as it is', async () => {
   await setLayout(4);
   expect(await failDeployment('local')).not.toContain('first deployment');
   expect(await layout()).toMatchObject({ version: 4 });
 });
 
-test('U5: a deployment upgrades the table unless it is told not to', async () => {
+fullTest('U5: a deployment upgrades the table unless it is told not to', async () => {
   await setLayout(4);
   await osls(['deploy', '--param', 'upgrade=false'], endpoint);
   expect(await layout()).toMatchObject({ version: 4 });

@@ -44,8 +44,10 @@ const whereabouts = createWhereabouts(
 );
 
 /** `npm test` covers the API in process. By default, only what an ingress can alter is repeated through the functions. */
-const conformance = (names: string) =>
-  `test/conformance/**/${IS_FULL ? '*' : `{${names}}`}.test.ts`;
+function conformance(usual: string, short: string): string {
+  const names = process.env['VARVE_TEST_SHORT'] ? short : usual;
+  return `test/conformance/**/${IS_FULL ? '*' : `{${names}}{,.slow}`}.test.ts`;
+}
 const BUFFERED = 'content-encoding,entity-tags,methods,request-ids,read-formats,read-plan';
 const STREAMED = `${BUFFERED},message-bodies,event-stream,following-lines,waiting,list-streams,bindings,cloud-events,client-reading`;
 
@@ -64,7 +66,7 @@ export default defineConfig({
     projects: [
       part({
         name: 'function-url',
-        files: conformance(BUFFERED),
+        files: conformance(BUFFERED, 'content-encoding,read-plan'),
         order: 1,
         env: {
           VARVE_TEST_FRONT: 'emulator',
@@ -75,7 +77,7 @@ export default defineConfig({
       }),
       part({
         name: 'stand-in',
-        files: conformance(STREAMED),
+        files: conformance(STREAMED, 'content-encoding,following-lines'),
         order: 2,
         workers: standIns.split(' ').length,
         env: { VARVE_TEST_FRONT: 'stand-in', VARVE_TEST_URL: standIns },
@@ -86,8 +88,8 @@ export default defineConfig({
       part({ name: 'upgrade', files: 'test/e2e/deployed/upgrade.test.ts', order: 6 }),
       part({ name: 'removal', files: 'test/e2e/deployed/removal.test.ts', order: 7 }),
       part({ name: 'template', files: 'test/e2e/deployed/template.test.ts', order: 8 }),
-      part({ name: 'qualify', files: 'test/e2e/deployed/qualify.test.ts', order: 9 }),
-      part({ name: 'local', files: 'test/e2e/deployed/local-stack.test.ts', order: 10 }),
+      part({ name: 'qualify', files: 'test/e2e/deployed/qualify.full.test.ts', order: 9 }),
+      part({ name: 'local', files: 'test/e2e/deployed/local-stack.full.test.ts', order: 10 }),
     ],
   },
 });

@@ -3,7 +3,6 @@
  * front-limits.ts no longer matches a test.
  */
 import type { Reporter, TestCase, TestModule } from 'vitest/node';
-import { TURN_TAGS } from '../../suites/turns.ts';
 import { frontLimits } from '../../support/lambda/front-limits.ts';
 
 export function createWhereabouts(fronts: ReadonlyMap<string, string>): Reporter {
@@ -56,8 +55,7 @@ function describe(name: string, modules: readonly TestModule[]): string {
 function noteOf(test: TestCase): string | undefined {
   const result = test.result();
   if (result.state !== 'skipped') return undefined;
-  const isOtherTurn = TURN_TAGS.some((tag) => 'skip' in tag && test.tags.includes(tag.name));
-  return result.note ?? (isOtherTurn ? 'runs in another turn' : 'skipped without a reason');
+  return result.note ?? 'skipped without a reason';
 }
 
 function nameOf({ moduleId }: TestModule): string {

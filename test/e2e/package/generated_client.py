@@ -1,4 +1,4 @@
-"""Run by python-client.test.ts. The generated functions send every documented default."""
+"""Run by python-client.full.test.ts. The generated functions send every documented default."""
 
 import sys
 from typing import get_args, get_type_hints

@@ -20,8 +20,8 @@ import { VERSION } from '../../../lib/version.ts';
 import { ownerEnvironment } from '../../../scripts/local/deploy.ts';
 import { installEmulator } from '../../../scripts/local/emulator.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
-import { changesSince } from '../../simulation/mutations/sample.ts';
 import { IS_FULL } from '../../support/full-run.ts';
+import { fullTest } from '../../support/full-test.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { testShopExample } from './shop-example.ts';
 import { testStartingPages } from './starting-pages.ts';
@@ -114,7 +114,7 @@ describe('from a tarball', () => {
 
   test('serves and imports', () => checkInstallation('tarball'));
 
-  test('the client installs alone, with its types and its signer', async () => {
+  fullTest('the client installs alone, with its types and its signer', async () => {
     const pack = '"$ROOT"/node_modules/.bin/node "$ROOT"/scripts/pack-client.ts';
     await sh('.', `mkdir light; ${pack} light tarball/node_modules/varve/build`);
     await install('client', at('light', `varve-client-${VERSION}.tgz`));
@@ -174,7 +174,7 @@ describe('from a tarball', () => {
     await expect(fetch(url)).rejects.toThrow();
   });
 
-  test('packages the stack with custom stage settings', { tags: 'turn-2' }, async () => {
+  fullTest('packages the stack with custom stage settings', async () => {
     await using endpoint = createServer((_, response) => response.writeHead(400).end()).listen(
       0,
       '127.0.0.1',
@@ -195,7 +195,7 @@ describe('from a tarball', () => {
     expect(readFileSync(at('tarball/out/api.zip')).includes('dist/api.js')).toBe(true);
   });
 
-  test('compiles the examples against its types and runs them on varve/server', async () => {
+  fullTest('compiles the examples against its types and runs them on varve/server', async () => {
     for (const name of ['orders.ts', 'worker.py', 'README.md'])
       cpSync(join(ROOT, 'examples', name), at('tarball', name));
     writeFileSync(
@@ -302,10 +302,10 @@ describe('the serverless guides', () => {
   describe('examples/shop', () =>
     testShopExample({ at, sh, env: { ...env, ...CDK }, emulator: () => emulator }));
 
-  test.runIf(IS_FULL)(
-    'DR3 DR4: varve qualify passes, except for what only AWS can show',
-    { timeout: 600_000 },
-    async () => {
+  if (IS_FULL)
+    test('DR3 DR4: varve qualify passes, except for what only AWS can show', {
+      timeout: 600_000,
+    }, async () => {
       await run('npx varve qualify --yes --out report.json', ownerEnvironment(emulator));
       const text = readFileSync(at(project, 'report.json'), 'utf8');
       const { checks, figures } = JSON.parse(text);
@@ -327,8 +327,7 @@ describe('the serverless guides', () => {
       );
       expect(figures.filter(({ measured }) => !(measured > 0))).toEqual([]);
       expect(text).not.toMatch(/\d{12}|arn:/);
-    },
-  );
+    });
 
   test('the construct fits an application of several stacks, and passes cdk-nag', async () => {
     cpSync(join(import.meta.dirname, 'cdk-stacks.mjs'), at(project, 'stacks.mjs'));
@@ -391,17 +390,18 @@ describe('the serverless guides', () => {
     );
   });
 
-  test.runIf(IS_FULL)('the properties keep their released types', async () => {
-    writeFileSync(
-      at(project, 'types.mts'),
-      `import type { Definitions, Fields, VarveProps } from 'varve/cdk';
+  if (IS_FULL)
+    test('the properties keep their released types', async () => {
+      writeFileSync(
+        at(project, 'types.mts'),
+        `import type { Definitions, Fields, VarveProps } from 'varve/cdk';
       const definitions: Definitions = { queues: [{ name: 'q' }] };
       const props: VarveProps = { stage: 'prod', definitions };
       export const of = (section: string): readonly Fields[] | undefined => props.definitions?.[section];`,
-    );
-    const flags = '--noEmit --strict --skipLibCheck --module nodenext';
-    expect(await run(`"$ROOT"/node_modules/.bin/tsc ${flags} types.mts`)).toBe('');
-  });
+      );
+      const flags = '--noEmit --strict --skipLibCheck --module nodenext';
+      expect(await run(`"$ROOT"/node_modules/.bin/tsc ${flags} types.mts`)).toBe('');
+    });
 
   test('the construct explains wrong properties, and keeps the data of a production stack', async () => {
     writeFileSync(
@@ -465,18 +465,16 @@ describe('the serverless guides', () => {
   });
 });
 
-/** What a git install depends on, beyond what the tarball tests. It installs every development dependency. */
-const GIT_INPUTS = /^(?:package(?:-lock)?\.json|scripts\/[^/]*(?:\.mjs|package\.ts))$/;
-const testsGit = IS_FULL || changesSince('HEAD~20').files.some((file) => GIT_INPUTS.test(file));
-
-test.runIf(testsGit)('serves and imports when installed from a git URL', async () => {
-  // A repository of the working tree, so that uncommitted changes are tested too.
-  await sh(
-    '.',
-    `git init -q repository; cd repository; git --work-tree="$ROOT" add -A
+// It installs every development dependency.
+if (IS_FULL)
+  test('serves and imports when installed from a git URL', async () => {
+    // A repository of the working tree, so that uncommitted changes are tested too.
+    await sh(
+      '.',
+      `git init -q repository; cd repository; git --work-tree="$ROOT" add -A
     git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm test`,
-  );
-  await install('git', `git+file://${at('repository')}`);
+    );
+    await install('git', `git+file://${at('repository')}`);
 
-  await checkInstallation('git');
-});
+    await checkInstallation('git');
+  });

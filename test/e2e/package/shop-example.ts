@@ -16,6 +16,7 @@ import { connect } from '../../../lib/client/connect.ts';
 import { ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
 import { freePort } from '../../../scripts/local/emulator.ts';
 import { IS_FULL } from '../../support/full-run.ts';
+import { fullTest } from '../../support/full-test.ts';
 
 const IMPORTED = IS_FULL ? 20_000 : 1_500;
 const ORDERS = [
@@ -77,7 +78,7 @@ export function testShopExample({ at, sh, env, emulator }) {
     expect(await sh(example, 'npx vitest run', { ...node24, NO_COLOR: '1' })).toContain('4 passed');
   });
 
-  test('DV1: runs under varve dev', async () => {
+  fullTest('DV1: runs under varve dev', async () => {
     const VARVE_URL = `http://127.0.0.1:${await freePort(0)}`;
     const [develop, order, fix, redrive] = steps(VARVE_URL);
     const variables = { ...node24, VARVE_URL };
@@ -101,7 +102,7 @@ export function testShopExample({ at, sh, env, emulator }) {
     });
   });
 
-  test('runs through CDK on varve local', { tags: 'turn-3', timeout: 900_000 }, async () => {
+  fullTest('runs through CDK on varve local', { timeout: 900_000 }, async () => {
     const [, , , redrive, deploy, flood] = steps();
     const flags = {
       CDK_NOTICES: 'false',

@@ -10,6 +10,7 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import { ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
 import { freePort } from '../../../scripts/local/emulator.ts';
+import { fullTest } from '../../support/full-test.ts';
 
 const PROJECT = 'tarball/pages';
 const UNATTENDED = {
@@ -165,43 +166,49 @@ export function testStartingPages({ at, sh, env, local }) {
     await soon(() => receiptsOf(varve)).toContain('order 6: 1 EUR');
   });
 
-  test('another application attaches, and the data stays when its definitions are removed', async () => {
-    await run(follow('docs/reference/cdk.md')('sh')[0]);
-    const varve = await connectToStage();
-    const audit = varve.stream('orders').group('audit');
-    await soon(() => audit.describe()).toMatchObject({ lag: { messages: 0 }, dead: 0 });
+  fullTest(
+    'another application attaches, and the data stays when its definitions are removed',
+    async () => {
+      await run(follow('docs/reference/cdk.md')('sh')[0]);
+      const varve = await connectToStage();
+      const audit = varve.stream('orders').group('audit');
+      await soon(() => audit.describe()).toMatchObject({ lag: { messages: 0 }, dead: 0 });
 
-    await run("sed -i -e '/^varve.push/d' -e 's/, definitions }/ }/' app.ts");
-    await run('npx cdk deploy --method direct');
-    expect((await audit.push.describe()).function).toContain('Audit');
-    await expect(varve.stream('orders').group('billing').push.describe()).rejects.toMatchObject({
-      status: 404,
-    });
-    expect(await receiptsOf(varve)).toHaveLength(3);
-  });
+      await run("sed -i -e '/^varve.push/d' -e 's/, definitions }/ }/' app.ts");
+      await run('npx cdk deploy --method direct');
+      expect((await audit.push.describe()).function).toContain('Audit');
+      await expect(varve.stream('orders').group('billing').push.describe()).rejects.toMatchObject({
+        status: 404,
+      });
+      expect(await receiptsOf(varve)).toHaveLength(3);
+    },
+  );
 
-  test('PU8 PU14: a Serverless Framework stack gets each order by push, with retries and a dead letter', async () => {
-    terminal = {
-      ...ownerEnvironment(local().emulator),
-      ...env,
-      ...UNATTENDED,
-      VARVE_URL: local().url,
-    };
-    follow('docs/quick-start.md');
-    follow('docs/publishing.md');
-    await run(follow('docs/reference/template.md')('sh')[0]);
-    const varve = connect({ url: local().url });
-    const orders = varve.stream('orders');
-    await orders.publish({ json: { id: '7', tenant: 'eve', total: 1, currency: 'JPY' } });
+  fullTest(
+    'PU8 PU14: a Serverless Framework stack gets each order by push, with retries and a dead letter',
+    async () => {
+      terminal = {
+        ...ownerEnvironment(local().emulator),
+        ...env,
+        ...UNATTENDED,
+        VARVE_URL: local().url,
+      };
+      follow('docs/quick-start.md');
+      follow('docs/publishing.md');
+      await run(follow('docs/reference/template.md')('sh')[0]);
+      const varve = connect({ url: local().url });
+      const orders = varve.stream('orders');
+      await orders.publish({ json: { id: '7', tenant: 'eve', total: 1, currency: 'JPY' } });
 
-    await soon(() => varve.queue('unpaid').describe()).toMatchObject({ ready: 1 });
-    expect(await receiptsOf(varve)).toEqual(['order 6: 3 EUR']);
-    const group = await (await fetch(`${local().url}/v1/streams/orders/groups/billing`)).json();
-    expect(group).toMatchObject({ committed: 2, inflight: 0, members: [] });
-    expect(await run('npx varve doctor --stage local')).toMatch(
-      /passed +permission of orders\/billing.* 0 failed/s,
-    );
-    expect(local().output).toMatch(/\[shop-local-billing\] .* offset 1, attempt 3 RangeError/);
-    expect(local().output).not.toContain('url.parse');
-  });
+      await soon(() => varve.queue('unpaid').describe()).toMatchObject({ ready: 1 });
+      expect(await receiptsOf(varve)).toEqual(['order 6: 3 EUR']);
+      const group = await (await fetch(`${local().url}/v1/streams/orders/groups/billing`)).json();
+      expect(group).toMatchObject({ committed: 2, inflight: 0, members: [] });
+      expect(await run('npx varve doctor --stage local')).toMatch(
+        /passed +permission of orders\/billing.* 0 failed/s,
+      );
+      expect(local().output).toMatch(/\[shop-local-billing\] .* offset 1, attempt 3 RangeError/);
+      expect(local().output).not.toContain('url.parse');
+    },
+  );
 }

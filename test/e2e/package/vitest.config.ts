@@ -1,11 +1,9 @@
 import { defineConfig } from 'vitest/config';
-import { TURN_TAGS } from '../../suites/turns.ts';
 
 /** Needs the npm and PyPI registries, git, python3 and `chromium` on PATH. */
 export default defineConfig({
   test: {
     root: '.',
-    tags: TURN_TAGS,
     include: ['test/e2e/package/*.test.ts'],
     testTimeout: 300_000,
     hookTimeout: 300_000,

@@ -60,7 +60,7 @@ describe('a lowered consumer limit', () => {
     expect([store.stored(), store.counted()]).toEqual([10, 10]);
   });
 
-  test('C6: stops evicting when it is raised again', { tags: 'slow' }, () => {
+  test('C6: stops evicting when it is raised again', () => {
     const store = openStore(5_000);
     store.limitTo(10, 1);
     store.limitTo(9_000, 2);
@@ -78,9 +78,7 @@ test('C6: at the limit, each new offset evicts one in the same transaction', () 
   expect([store.stored(), store.counted(), store.sweepAll()]).toEqual([5, 5, 0]);
 });
 
-test('T13: the offsets of a deleted stream are removed in steps, with their count', {
-  tags: 'slow',
-}, () => {
+test('T13: the offsets of a deleted stream are removed in steps, with their count', () => {
   const store = openStore(5_000);
   store.writer.remove(S, ID);
   expect([store.stored(), store.rows()]).toEqual([0, 5_000]);

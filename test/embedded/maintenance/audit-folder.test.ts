@@ -99,7 +99,7 @@ test('T14: an audit of an intact folder has no findings, and changes nothing', a
   expect(contents(folder)).toEqual(before);
 });
 
-test('T14: an audit runs while a server uses the folder', { tags: 'slow' }, async () => {
+test('T14: an audit runs while a server uses the folder', async () => {
   const folder = await prepareFolder();
   const store = await openFolder({ folder, clock, writer: 'inline' });
   onTestFinished(() => store.close());

@@ -22,7 +22,6 @@ const KIB = 1024;
 describe('a sealed segment', () => {
   test.each(['inline', 'worker'] as const)(
     'S20: is packed, and a failure is logged: %s',
-    { tags: 'slow' },
     async (writer) => {
       const store = await openStore({ writer, segmentBytesMin: 0 });
       for (const number of [1, 2]) await create(store, number, { segment_max_bytes: 20 });
@@ -114,7 +113,7 @@ describe('a sealed segment', () => {
     await store.close();
   });
 
-  test('P8: reads the same while it is being packed', { tags: 'slow' }, async () => {
+  test('P8: reads the same while it is being packed', async () => {
     const store = await openStore({ writer: 'worker' });
     await create(store, 1, { segment_max_bytes: 1_000 * KIB });
     const stream = streamName('s1');
@@ -140,9 +139,7 @@ describe('a sealed segment', () => {
     expect(reads).toBeGreaterThan(1);
   });
 
-  test('is packed after a restart when the store closes during packing', {
-    tags: 'slow',
-  }, async () => {
+  test('is packed after a restart when the store closes during packing', async () => {
     const store = await openStore({ writer: 'worker' });
     await create(store, 1, { segment_max_bytes: 12_000 * KIB });
     const batch = batchOfSize(4_000, KIB);

@@ -103,7 +103,7 @@ describe('a commit on a full disk', () => {
     expect(reader.tail(S)).toMatchObject({ next: 2 });
   });
 
-  test('succeeds after a trim frees space', { tags: 'slow' }, () => {
+  test('succeeds after a trim frees space', () => {
     const { database, writer } = openStore();
     for (let round = 0; round < 20; round++) {
       writer.commit([append({ batch: noisy(500 * KIB) })]);
@@ -145,7 +145,7 @@ describe("the writer's cache", () => {
     expect(writer.commit([by(2, 5)])).toMatchObject([{ kind: 'duplicate' }]);
   });
 
-  test('is bounded, and reloads evicted streams', { tags: 'slow' }, () => {
+  test('is bounded, and reloads evicted streams', () => {
     const { writer } = openStore();
     const streams = Array.from({ length: 5_000 }, (_, n) => streamName(`s${n}`));
     const appends = streams.map((stream, n) => append({ stream, createAs: idOf(n) }));

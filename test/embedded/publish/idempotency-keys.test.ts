@@ -67,7 +67,7 @@ test('M9: maintenance removes expired keys after publishing has stopped', async 
   ]);
 });
 
-test('M9: a backup has the keys, and passes the audit', { tags: 'slow' }, async () => {
+test('M9: a backup has the keys, and passes the audit', async () => {
   const store = await openStore({ writer: 'worker' });
   await create(store, 1, {});
   await store.log.commit([keyed(1, 'a')]);

@@ -33,7 +33,7 @@ function openStore(cacheSize: number) {
 }
 
 describe('the rows of deduplication values', () => {
-  test('M3 M6: never exceed the cache size', { tags: 'slow' }, () => {
+  test('M3 M6: never exceed the cache size', () => {
     const store = openStore(100);
     for (const count of [60, 60, 1, 9_000, 9_000, 1]) store.publish(count);
 

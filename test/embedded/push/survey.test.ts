@@ -1,4 +1,3 @@
-// @module-tag slow
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';

@@ -1,5 +1,4 @@
 /** A filtered read of packed history reads the blocks that may match, and little else (SPEC F7). */
-// @module-tag slow
 import { expect, test } from 'vitest';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import { at } from '../../support/batches.ts';

@@ -1,5 +1,4 @@
 /** A folder whose database and segment files do not belong together is refused, and keeps every file. */
-// @module-tag slow
 import {
   cpSync,
   globSync,

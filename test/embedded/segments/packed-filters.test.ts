@@ -77,9 +77,7 @@ async function pack(store: Store): Promise<void> {
   expect(segments.some(({ state }) => state === 'packed')).toBe(true);
 }
 
-test('F7: each of ten thousand values in forty segments is found, before and after packing', {
-  tags: 'slow',
-}, async () => {
+test('F7: each of ten thousand values in forty segments is found, before and after packing', async () => {
   const store = await openStore(1);
   const nameOf = (n: number) => `value-${n}`;
   for (const segment of range(0, 40)) {

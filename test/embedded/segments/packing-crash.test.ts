@@ -1,6 +1,4 @@
 /** A crash after each step of sealing, packing, dropping and removing a segment. */
-// @module-tag slow
-// @module-tag sampled
 import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';

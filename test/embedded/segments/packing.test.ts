@@ -1,4 +1,3 @@
-// @module-tag sampled
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -101,7 +100,7 @@ describe('a packed segment', () => {
     expect(runs(store)).toHaveLength(100);
   });
 
-  test('T2: takes several files when it is large, and pages span them', { tags: 'slow' }, () => {
+  test('T2: takes several files when it is large, and pages span them', () => {
     const store = openStore(2 * MIB);
     store.create({ segment_max_bytes: 8 * MIB });
     const batch = batchOf(noise(MIB));
@@ -313,7 +312,7 @@ const asSealed = (seen: ReturnType<typeof observe>) => {
   return { ...seen, usage: { ...seen.usage, oldest: { ...oldest, state: 'sealed', objects: [] } } };
 };
 
-test('T2 T11: packing and removal never change the results of reads', { tags: 'slow' }, () => {
+test('T2 T11: packing and removal never change the results of reads', () => {
   let pagesOfPacked = 0;
   fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 60 }), (steps) => {

@@ -85,7 +85,7 @@ describe('a folder', () => {
     },
   );
 
-  test('is unlocked when the process that has it open is killed', { tags: 'slow' }, async () => {
+  test('is unlocked when the process that has it open is killed', async () => {
     using temporary = temporaryFolder();
     const holder = spawn(process.execPath, [
       join(import.meta.dirname, 'folder-holder.ts'),
@@ -99,9 +99,7 @@ describe('a folder', () => {
     await (await open(temporary.path)).close();
   });
 
-  test('FD5: stays locked when its lock file is removed or replaced', {
-    tags: 'slow',
-  }, async () => {
+  test('FD5: stays locked when its lock file is removed or replaced', async () => {
     using temporary = temporaryFolder();
     const holder = spawn(process.execPath, [
       join(import.meta.dirname, 'folder-holder.ts'),

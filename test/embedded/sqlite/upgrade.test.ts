@@ -157,9 +157,7 @@ describe('a database of format 1', () => {
     made.close();
   });
 
-  test('P2 T7: keeps its messages, and backfills its segment metadata', {
-    tags: 'slow',
-  }, async () => {
+  test('P2 T7: keeps its messages, and backfills its segment metadata', async () => {
     using folder = temporaryFolder();
     makeFormat1(folder.path);
     const store = await open(folder.path);

@@ -81,9 +81,7 @@ test('P8: a commit on the writer thread is visible after an inline one', async (
   }
 });
 
-test('a scan keeps few of the chunks that it has passed, and displaces none that a reader is in', {
-  tags: 'slow',
-}, () => {
+test('a scan keeps few of the chunks that it has passed, and displaces none that a reader is in', () => {
   using database = openDatabase(':memory:');
   const writer = createLogWriter(database);
   for (let n = 0; n < 40; n++)

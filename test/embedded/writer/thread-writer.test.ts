@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { openFolder } from '../../../lib/embedded/embedded-store.ts';
 import { startThreadWriter } from '../../../lib/embedded/writer/thread-writer.ts';

@@ -48,7 +48,6 @@ const groupRequests = (parent) => [
 
 test.for(['embedded', 'aws'])(
   'A5: no response or error names a resource outside the caller’s scopes (%s)',
-  { tags: 'slow' },
   async (store) => {
     const { json } = await setUp(store);
     for (const [line, body] of [

@@ -71,9 +71,7 @@ test('A11 A13: failed logins are audited, without the password or an unknown nam
   expect(JSON.stringify(audit)).not.toContain('secret');
 });
 
-test('A12: the client logs in, and its publishes take the fast path until the user is removed', {
-  tags: 'slow',
-}, async () => {
+test('A12: the client logs in, and its publishes take the fast path until the user is removed', async () => {
   const { api, write } = await setUp();
   const verify = vi.spyOn(api.http.access.authenticator, 'verify');
   await using server = await listen(api);

@@ -66,7 +66,6 @@ const MODES = [
 
 test.each(ROUTES.flatMap((route) => MODES.map((mode) => ({ route, ...mode }))))(
   'A5 A8 A12: $route.operation.id on $store as a $caller',
-  { tags: 'slow' },
   async ({ route, store, caller }) => {
     const api = await createExampleApi(route, { store });
     const credentials = await CALLERS[caller](api);

@@ -42,7 +42,7 @@ test('LR4: a body round-trips, and is never longer in JSON than its base64', () 
   );
 });
 
-test('LR4: the largest body takes 5.5 MiB with worst-case escaping', { tags: 'slow' }, () => {
+test('LR4: the largest body takes 5.5 MiB with worst-case escaping', () => {
   const { body } = responseOf('\u0001'.repeat(BUFFERED_BODY_BYTES_MAX));
 
   expect(Buffer.byteLength(JSON.stringify(body)) - 2).toBe(5.5 * 1024 * 1024);

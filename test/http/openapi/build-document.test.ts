@@ -85,23 +85,19 @@ test('lists every error code under its own status', () => {
   expect(wrong).toEqual([]);
 });
 
-test.each(ROUTES)(
-  'has an example that succeeds: $operation.id',
-  { tags: 'slow' },
-  async (route) => {
-    const api = await createExampleApi(route);
-    const { query, contentType, body } = route.operation.example;
-    const line = `${route.method} ${examplePath(route.path)}${query === undefined ? '' : `?${query}`}`;
-    const headers = contentType === undefined ? {} : { 'content-type': contentType };
-    const response = await api.call(line, { headers, ...(body !== undefined && { body }) });
+test.each(ROUTES)('has an example that succeeds: $operation.id', async (route) => {
+  const api = await createExampleApi(route);
+  const { query, contentType, body } = route.operation.example;
+  const line = `${route.method} ${examplePath(route.path)}${query === undefined ? '' : `?${query}`}`;
+  const headers = contentType === undefined ? {} : { 'content-type': contentType };
+  const response = await api.call(line, { headers, ...(body !== undefined && { body }) });
 
-    expect([response.status, response.text]).toEqual([
-      expect.toSatisfy((status) => status < 300),
-      response.text,
-    ]);
-    expect(describeAnswer(line, response).faults).toEqual([]);
-  },
-);
+  expect([response.status, response.text]).toEqual([
+    expect.toSatisfy((status) => status < 300),
+    response.text,
+  ]);
+  expect(describeAnswer(line, response).faults).toEqual([]);
+});
 
 test('component names are distinct as type names, which code generators require', () => {
   const { schemas, parameters, responses } = document.components;

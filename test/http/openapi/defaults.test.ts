@@ -1,5 +1,4 @@
 /** Generated clients send every documented default, so doing that must equal omitting them. */
-// @module-tag slow
 import { expect, test } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
 import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';

@@ -123,9 +123,7 @@ describe.for([
     ).toEqual(messages);
   });
 
-  test('LR10 X4: is decoded where a block has a BCC header or a trimmed message', {
-    tags: 'slow',
-  }, async () => {
+  test('LR10 X4: is decoded where a block has a BCC header or a trimmed message', async () => {
     await prepare(store, 'hidden', { 12: { BCC: ['secret'] } });
     expect(layout(await read(store, 'hidden', 'from=0'))).toEqual(['block 0-10']);
     const hidden = await read(store, 'hidden', 'from=10&limit=10');
@@ -146,9 +144,7 @@ describe.for([
   });
 });
 
-test('LR10: a damaged block is a server error and is not sent', { tags: 'slow' }, async ({
-  onTestFinished,
-}) => {
+test('LR10: a damaged block is a server error and is not sent', async ({ onTestFinished }) => {
   const store = await openEmbedded();
   onTestFinished(store.close);
   await prepare(store, 's');

@@ -33,7 +33,7 @@ test('HTML in a template stays HTML, and lists are joined', () => {
   expect(html`<p>${[html`<b>1</b>`, ' < ', 2, undefined]}</p>`.text).toBe('<p><b>1</b> &lt; 2</p>');
 });
 
-test('every text of the OpenAPI document is escaped', { tags: 'slow' }, () => {
+test('every text of the OpenAPI document is escaped', () => {
   // Append a markup injection to every string.
   const poisoned = JSON.parse(
     JSON.stringify(document, (name, value) =>
@@ -48,7 +48,7 @@ test('every text of the OpenAPI document is escaped', { tags: 'slow' }, () => {
   expect(page.split(ESCAPED).length).toBeGreaterThan(500);
 });
 
-test('every description of an operation appears on the page', { tags: 'slow' }, () => {
+test('every description of an operation appears on the page', () => {
   const page = renderReference(document, ORIGIN).replaceAll(/<[^>]+>/g, '');
   const plain = (text: string) => html`${text}`.text.replaceAll('`', '');
   const texts = Object.values(document.paths)

@@ -1,5 +1,4 @@
 /** The CloudEvent schema accepts exactly the events that a publish accepts. */
-// @module-tag slow
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parsePublish } from '../../../lib/http/body/parse-publish.ts';

@@ -119,9 +119,7 @@ test.each([
   },
 );
 
-test('T17: the settings schema agrees with the settings parser on arbitrary input', {
-  tags: 'slow',
-}, () => {
+test('T17: the settings schema agrees with the settings parser on arbitrary input', () => {
   const value = fc.oneof(
     fc.integer({ min: -2, max: 2 }),
     fc.maxSafeInteger(),

@@ -1,5 +1,4 @@
 /** The fast and general publish paths must give indistinguishable responses. */
-// @module-tag slow
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';

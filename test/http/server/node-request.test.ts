@@ -28,7 +28,6 @@ test.for([
 });
 
 test('a refused upload that never ends gets its response, and is disconnected', {
-  tags: 'slow',
   // Below the server's idle timeout, which would also disconnect it.
   timeout: 20_000,
 }, async () => {

@@ -1,5 +1,4 @@
 /** The store calls needed to handle many dead messages. */
-// @module-tag slow
 import { describe, expect } from 'vitest';
 import type { Groups } from '../../../lib/ports/groups.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -58,9 +57,7 @@ describe.each(STORES)('dead rows, in %s', (store) => {
     expect(read).toBe(ROWS);
   });
 
-  test('S12: are all redriven even if a concurrent redrive takes part of one', {
-    tags: 'slow',
-  }, async ({ api }) => {
+  test('S12: are all redriven even if a concurrent redrive takes part of one', async ({ api }) => {
     await killAll(api);
     const overtaken = componentsWith(api, {
       async change(...args) {

@@ -67,9 +67,9 @@ describe.each(STORES)('message keys, in %s', (store) => {
     expect(reads.map((from) => Math.floor(from / 100))).toEqual(range(0, 6));
   });
 
-  test('S13 T10: are found after messages that were dropped since the group was loaded', {
-    tags: 'slow',
-  }, async ({ api }) => {
+  test('S13 T10: are found after messages that were dropped since the group was loaded', async ({
+    api,
+  }) => {
     const { keysOf } = await open(api);
     await trim(api, 300);
     await api.maintain();

@@ -98,7 +98,7 @@ test('P1: the queue restarts after being idle', async () => {
 });
 
 describe('a commit takes', () => {
-  test('P1: at most 1024 appends', { tags: 'slow' }, async () => {
+  test('P1: at most 1024 appends', async () => {
     const { queue, run, groups } = createQueue();
     const outcomes = Array.from({ length: 2_500 }, (_, n) => queue.submit(creating(`${n}`)));
     await run();
@@ -108,7 +108,7 @@ describe('a commit takes', () => {
     expect(ranges).toMatchObject(outcomes.map((_, start) => ({ kind: 'stored', start })));
   });
 
-  test('P1: at most 8 MiB, but always one append however large', { tags: 'slow' }, async () => {
+  test('P1: at most 8 MiB, but always one append however large', async () => {
     const sizes = [9, 1, 4, 3.5, 1, 9, 9, 1];
     const { queue, run, groups } = createQueue();
     const outcomes = sizes.map((mib) => {

@@ -1,5 +1,4 @@
 /** Runners in functions, each of which stops claiming after a time and invokes its successor. */
-// @module-tag slow
 import { expect, test } from 'vitest';
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';

@@ -1,5 +1,4 @@
 /** Streams that share invocations of the push function, on the fleet model. */
-// @module-tag slow
 import { expect, test } from 'vitest';
 import { InvokeRefused, retryInvoke } from '../../../lib/aws/shared/retry-invoke.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
@@ -146,9 +145,7 @@ test.for([
   },
 );
 
-test('PU20: only long backoffs wait for the schedule, and they keep no function running', {
-  tags: 'slow',
-}, async () => {
+test('PU20: only long backoffs wait for the schedule, and they keep no function running', async () => {
   const stage = createStage(1);
   const { fastApi, clock, sleep, run } = stage;
   const times = [[], []];

@@ -1,10 +1,8 @@
-// @module-tag slow
-// @module-tag sampled
 /** The situations of support/push/situations.ts, for groups and queues. The fleet model runs the real functions. */
 import { describe, expect, test } from 'vitest';
 import { hostOf } from '../../bench/simulated-aws/push-rows.ts';
 import { createStage } from '../../bench/simulated-aws/stage.ts';
-import { IS_FULL } from '../../support/full-run.ts';
+import { IS_FULL, variantsFor } from '../../support/full-run.ts';
 import { pushing } from '../../support/push/pushing.ts';
 import { SITUATIONS } from '../../support/push/situations.ts';
 
@@ -27,10 +25,9 @@ const KINDS = ['group', 'queue'];
 
 describe.each(Object.keys(HOSTS))('%s', (host) => {
   for (const [at, situation] of SITUATIONS.entries()) {
-    // Outside a full run, the situations take turns among the hosts and kinds.
-    if (!IS_FULL && at % 4 < 2 === (host === 'fleet')) continue;
-    const kinds = IS_FULL ? KINDS : [KINDS[(at + Number(host === 'fleet')) % 2]];
-    test.each(kinds)(`PU11: ${situation.name}: a %s`, async (kind) => {
+    // The fleet model costs several times as much.
+    if (!IS_FULL && host === 'fleet' && at > 1) continue;
+    test.each(variantsFor(at, KINDS))(`PU11: ${situation.name}: a %s`, async (kind) => {
       const figures = await HOSTS[host](situation, kind);
       for (const [name, [lowest, highest]] of Object.entries(situation.limits)) {
         expect(figures[name], name).toBeGreaterThanOrEqual(lowest);

@@ -12,7 +12,7 @@ async function setUp() {
   return { api, q, ...api.components };
 }
 
-test('Q10: superseded schedule items do not accumulate', { tags: 'slow' }, async () => {
+test('Q10: superseded schedule items do not accumulate', async () => {
   const { api, q, groups } = await setUp();
   await q.receive({ max: 1, lease: '1h' });
   for (let n = 0; n < 50; n++) {

@@ -1,6 +1,4 @@
 /** Dead letters and delayed messages with more destinations than one plan can list. */
-// @module-tag sampled
-// @module-tag slow
 
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { corruptError, unavailableError } from '../../../lib/ports/store-error.ts';
@@ -12,6 +10,7 @@ import {
   killWide,
   storedTexts,
 } from '../../support/exchanges/fan-out.ts';
+import { fullTest } from '../../support/full-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { elapse, ok, restartServices, withBackOff } from '../../support/queues/queue-steps.ts';
 
@@ -42,7 +41,7 @@ function failAfter(owner, method: string, calls: number) {
 }
 
 describe.each(STORES)('%s', (store) => {
-  test('X11: each of 2,000 queues gets one copy, across a crash', async () => {
+  fullTest('X11: each of 2,000 queues gets one copy, across a crash', async () => {
     const { api, components, contents, source } = await started({ store }, 2_000);
 
     failAfter(components.appends, 'submit', 1 + 1_200);

@@ -51,7 +51,6 @@ function setUp(fleet = createFleet(1)) {
 
 test.each([{}, { max_priority: 1 }])(
   'Q6: a new TTL expires the older messages of %j without reading the others',
-  { tags: 'slow' },
   async (settings) => {
     const { declare, fill, change, pass, check, objects, receive } = setUp();
     await declare('q', settings);
@@ -68,9 +67,7 @@ test.each([{}, { max_priority: 1 }])(
   },
 );
 
-test('Q5 Q6: a request leaves a long sweep to the schedule, and a receive gets the first live message', {
-  tags: 'slow',
-}, async () => {
+test('Q5 Q6: a request leaves a long sweep to the schedule, and a receive gets the first live message', async () => {
   const { declare, fill, publish, change, pass, check, view, receive, instance } = setUp();
   await declare('q');
   await fill(1_500);
@@ -93,9 +90,7 @@ test('Q5 Q6: a request leaves a long sweep to the schedule, and a receive gets t
   expect(last.queue.expiries.some(({ dueMs }) => dueMs <= last.nowMs)).toBe(true);
 });
 
-test('Q5 L11: a request wakes the deliver function for the rest of a sweep, and it stays to the end', {
-  tags: 'slow',
-}, async () => {
+test('Q5 L11: a request wakes the deliver function for the rest of a sweep, and it stays to the end', async () => {
   const stage = createStage(1);
   const { declare, fill, pass, view } = setUp(stage);
   await declare('q');
@@ -121,9 +116,7 @@ test('Q5: a check makes progress although loading the queue uses up its time', a
   expect((await view()).queue).toMatchObject({ indexed: 100 });
 });
 
-test('Q6: messages that have passed a new TTL are found by time, although others have expirations', {
-  tags: 'slow',
-}, async () => {
+test('Q6: messages that have passed a new TTL are found by time, although others have expirations', async () => {
   const { declare, fill, publish, change, pass, view } = setUp();
   await declare('q');
   await fill(900);
@@ -135,9 +128,7 @@ test('Q6: messages that have passed a new TTL are found by time, although others
   expect((await view()).state.totals.dead).toBeGreaterThan(0);
 });
 
-test('Q6: an expiry rereads a few hundred messages, however deep the queue is', {
-  tags: 'slow',
-}, async () => {
+test('Q6: an expiry rereads a few hundred messages, however deep the queue is', async () => {
   const { declare, publish, pass, check, view, setUp: fast } = setUp();
   await declare('q');
   for (const batch of range(0, 50))
@@ -151,9 +142,7 @@ test('Q6: an expiry rereads a few hundred messages, however deep the queue is', 
   expect(spans.reduce((sum, span) => sum + span)).toBeLessThan(21 * 300);
 });
 
-test('Q6: of many publishers to a queue without a consumer, only one starts on the backlog', {
-  tags: 'slow',
-}, async () => {
+test('Q6: of many publishers to a queue without a consumer, only one starts on the backlog', async () => {
   const { declare, fill, publish, run, instance, objects } = setUp();
   await declare('q', { max_priority: 1 });
   await fill(999);

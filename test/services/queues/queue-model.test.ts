@@ -1,5 +1,4 @@
 /** Random operations on a queue against an array, with enough requeues and priorities to park rows. */
-// @module-tag slow
 import { expect, onTestFinished, test } from 'vitest';
 import { createApi } from '../../support/api.ts';
 import { deadTo, elapse, newQueue, textsIn } from '../../support/queues/queue-steps.ts';

@@ -97,7 +97,7 @@ const cases = fc
     return { chunks, bounds };
   });
 
-test('LR4 O4: a page equals the result of taking messages one by one', { tags: 'slow' }, () => {
+test('LR4 O4: a page equals the result of taking messages one by one', () => {
   fc.assert(
     fc.property(cases, ({ chunks, bounds }) => {
       const slices = takeSlices(chunks, bounds);

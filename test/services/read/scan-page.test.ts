@@ -156,9 +156,7 @@ describe('scan limits', () => {
     return { page: await page, asked, turns: turns() };
   };
 
-  test('F7: a page ends after 32 MiB, in rounds that start small and yield in between', {
-    tags: 'slow',
-  }, async () => {
+  test('F7: a page ends after 32 MiB, in rounds that start small and yield in between', async () => {
     const store = openMemory({ clock: createSystemClock() });
     onTestFinished(() => store.close());
     await createStream(store);

@@ -1,5 +1,4 @@
 /** Damaged queues, first in line, beside a healthy one. A new kind of due work needs an entry in `WORKLOADS`. */
-// @module-tag slow
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { corruptError, unavailableError } from '../../../lib/ports/store-error.ts';
 import { expireLeases, hasTimedCheck } from '../../../lib/services/groups/expire-leases.ts';

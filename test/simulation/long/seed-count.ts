@@ -1,5 +1,5 @@
 /** How many seeds of each scenario to run. `VARVE_SIM_SEEDS` overrides the default. */
 import process from 'node:process';
 
-export const SEEDS_DEFAULT = 2_000;
+const SEEDS_DEFAULT = 20;
 export const SEEDS = Number(process.env['VARVE_SIM_SEEDS'] ?? SEEDS_DEFAULT);

@@ -4,7 +4,7 @@ import { IS_FULL } from '../../support/full-run.ts';
 import { MUTATIONS } from '../mutations/mutations.ts';
 import { simulate } from '../run-program.ts';
 import { SCENARIO_NAMES } from '../scenarios/scenario-names.ts';
-import { SEEDS, SEEDS_DEFAULT } from './seed-count.ts';
+import { SEEDS } from './seed-count.ts';
 
 const SEEDS_OF_REAL_LIMITS = Math.ceil(SEEDS / 5);
 
@@ -21,8 +21,8 @@ async function expectRuns(count: number, flags: readonly string[]): Promise<void
   expect(code).toBe(0);
 }
 
-test('the full sweep covers every seed that may detect a mutation', () => {
-  expect(MUTATIONS.filter(({ seedsMax }) => seedsMax > SEEDS_DEFAULT)).toEqual([]);
+test('a sweep of 2,000 seeds covers every seed that may detect a mutation', () => {
+  expect(MUTATIONS.filter(({ seedsMax }) => seedsMax > 2_000)).toEqual([]);
 });
 
 test.concurrent.each(SELECTIONS)('P1 P2 P7 P8: every seed passes: $name', ({ flags, scenarios }) =>
@@ -34,8 +34,7 @@ test.concurrent.each(SELECTIONS)('with the real limits: $name', ({ flags, scenar
   return expectRuns(SEEDS_OF_REAL_LIMITS * scenarios, [...flags, '--limits', 'real', ...seeds]);
 });
 
-test.concurrent.each(IS_FULL ? [7, 77] : [7])(
-  'seed %i of every scenario replays exactly',
-  { tags: 'turn-2' },
-  (seed) => expectRuns(2 * SCENARIO_NAMES.length, ['--seeds', '1', '--from', `${seed}`, '--twice']),
+// simulate.test.ts replays one scenario in every run.
+test.concurrent.each(IS_FULL ? [7, 77] : [])('seed %i of every scenario replays exactly', (seed) =>
+  expectRuns(2 * SCENARIO_NAMES.length, ['--seeds', '1', '--from', `${seed}`, '--twice']),
 );

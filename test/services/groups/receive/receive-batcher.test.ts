@@ -153,9 +153,7 @@ describe('receives from a local store', () => {
   const LOCAL = { store: 'embedded', keepsRootSize: true };
   const settling = ({ token }) => ({ settle: { claim: token, selection: { kind: 'all' } } });
 
-  test('S2 S17: share one read and one write, however many they are', {
-    tags: 'slow',
-  }, async () => {
+  test('S2 S17: share one read and one write, however many they are', async () => {
     const reads = [];
     const wrapLog = (log) => ({
       ...log,

@@ -1,0 +1,4 @@
+import { WRITING } from './store-contract.ts';
+import { describeThreadContract } from './thread-store.ts';
+
+describeThreadContract(WRITING);

@@ -1,0 +1,4 @@
+import { DELIVERY } from './store-contract.ts';
+import { describeThreadContract } from './thread-store.ts';
+
+describeThreadContract(DELIVERY);

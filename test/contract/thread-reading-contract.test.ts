@@ -1,5 +1,0 @@
-// @module-tag slow
-import { READING } from './store-contract.ts';
-import { describeThreadContract } from './thread-store.ts';
-
-describeThreadContract(READING);

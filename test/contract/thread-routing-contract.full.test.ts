@@ -1,0 +1,4 @@
+import { ROUTING } from './store-contract.ts';
+import { describeThreadContract } from './thread-store.ts';
+
+describeThreadContract(ROUTING);

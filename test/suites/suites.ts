@@ -1,0 +1,42 @@
+/** The path of a test file decides its suite. */
+import { relative } from 'node:path';
+
+/** The files of `npm test`, unless their names end in `.slow.test.ts` or `.full.test.ts`. */
+export const QUICK_FILES = [
+  'test/{core,wire,format,config,process,tidy,conformance}/**/*.test.ts',
+  'test/{e2e/main-job,amqp/publishing,mqtt/messages,cli/apply}.test.ts',
+];
+
+/** The folders that need more than Node, by the npm script that runs them. */
+export const OWN_SUITES = {
+  'test:amqp': 'test/e2e/amqp',
+  'test:aws': 'test/aws/emulator',
+  'test:console': 'test/e2e/console',
+  'test:crowd': 'test/e2e/crowd',
+  'test:deployed': 'test/e2e/deployed',
+  'test:durability': 'test/e2e/durability',
+  'test:functions': 'test/e2e/functions',
+  'test:localstack': 'test/e2e/localstack',
+  'test:mqtt': 'test/e2e/mqtt',
+  'test:package': 'test/e2e/package',
+  'test:producers': 'test/e2e/producers',
+  'test:runtimes': 'test/e2e/runtimes',
+  'test:simulation': 'test/simulation/long',
+};
+
+/** The commands for `npm test -- ARGS`. `files` are those of the arguments that select files. */
+export function commandsFor(args: readonly string[], files: readonly string[]): string[][] {
+  if (files.length === 0) return [['vitest', 'run', '--project=quick', ...args]];
+  const options = args.filter((arg) => !files.includes(arg));
+  return Array.from(Map.groupBy(files, scriptOf), ([script, own]) => [
+    ...(script ? ['npm', 'run', script, '--'] : ['vitest', 'run']),
+    ...own,
+    ...options,
+  ]);
+}
+
+function scriptOf(file: string): string | undefined {
+  return Object.entries(OWN_SUITES).find(
+    ([, folder]) => !relative(folder, file).startsWith('..'),
+  )?.[0];
+}
