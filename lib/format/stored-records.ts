@@ -109,7 +109,7 @@ const isPushStatus = shape<PushStatus>({
   detour: optional(shape({ calls: isNumber, left: isNumber })),
   refused: optional(arrayOf(shape({ offset: isNumber, code: isText, retryAtMs: optionalNumber }))),
   lastCallMs: optionalNumber,
-  isPauseRequested: optional(isBoolean),
+  isGone: optional(isBoolean),
 });
 
 /** Undefined if it is damaged. The target then continues with an empty status, which its next calls rebuild. */

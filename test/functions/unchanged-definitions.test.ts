@@ -412,8 +412,8 @@ test('Q1 CDK3: max_attempts and dead_letter_queue are deployed as the settings t
 });
 
 test.for([
-  ['a 410', { lastError: { atMs: 0, code: 'http_410' } }, false],
-  ['an operator', {}, true],
+  ['a 410', { isGone: true }, false],
+  ['an operator, after an earlier 410', { lastError: { atMs: 0, code: 'http_410' } }, true],
 ])('CDK3 PU1: a new URL after the pause of %s', async ([, status, paused]) => {
   const pushedTo = (path) => ({
     queues: [{ name: 'q', push: { url: `https://shop.example/${path}` } }],

@@ -35,8 +35,8 @@ export interface PushStatus {
   readonly refused?: readonly RefusedMessage[] | undefined;
   /** Stored only if calls are more than {@link UNSTORED_SPACING_MS} apart. */
   readonly lastCallMs?: number | undefined;
-  /** A request set the current pause, so it is not that of a 410 (SPEC PU1). */
-  readonly isPauseRequested?: boolean | undefined;
+  /** A 410 caused the current pause, which therefore ends with its destination (SPEC PU1). */
+  readonly isGone?: boolean | undefined;
 }
 
 interface LastError {
@@ -360,9 +360,9 @@ export function withoutWaits({
   successMs,
   recoveredMs,
   refused,
-  isPauseRequested,
+  isGone,
 }: PushStatus): PushStatus {
-  return { lastError, lastCallMs, refusedMs, successMs, recoveredMs, refused, isPauseRequested };
+  return { lastError, lastCallMs, refusedMs, successMs, recoveredMs, refused, isGone };
 }
 
 /** For a target whose messages are all finished. Returns the same object if nothing changes. */

@@ -67,7 +67,6 @@ const NAMED_MAX = 10;
 /** A message whose retry is this late has left by other means, such as a purge. */
 const NAMED_LATE_MS_MAX = 3_600_000;
 export const NONSTANDARD = 'nonstandard_report';
-const GONE = 'http_410';
 const TOO_LARGE = 'payload_too_large';
 /** Short, because it also applies after the target is deleted or the queue gets a dead-letter exchange. */
 const TOO_LARGE_WAIT_MS = 120_000;
@@ -89,11 +88,6 @@ export function planCall(before: PushStatus, call: EndedCall): CallPlan {
   return { ...plan, status: { ...plan.status, refused } };
 }
 
-/** Whether a paused target owes its pause to a 410, which says nothing about another destination (SPEC PU1). */
-export function isPausedByReceiver({ lastError, isPauseRequested }: PushStatus): boolean {
-  return lastError?.code === GONE && !isPauseRequested;
-}
-
 /** The status shows the type of the first listed error. */
 function errorOf(result: CallResult): CallResult['error'] {
   const typed = result.kind === 'done' && result.failures.find(({ errorType }) => errorType);
@@ -106,7 +100,7 @@ function errorCodeOf(result: CallResult): string | undefined {
       if (result.isNonstandard) return NONSTANDARD;
       return result.failures.some(({ isUnstarted }) => !isUnstarted) ? 'item_failed' : undefined;
     case 'gone':
-      return GONE;
+      return 'http_410';
     case 'too_large':
       return TOO_LARGE;
     default:

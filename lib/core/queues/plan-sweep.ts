@@ -362,10 +362,11 @@ export function withUse(view: QueueView, change: GroupChange): GroupChange {
 }
 
 /** When the queue is deleted unless it is used. Open claims and unsent dead letters keep it. */
-export function abandonedAtMs(view: Pick<GroupView, 'settings' | 'state' | 'nowMs'>): number {
+export function abandonedAtMs(view: QueueView): number {
   const { settings, state } = view;
   const expiresMs = settings.queue?.expiresMs;
-  const usedMs = idleSinceMs(view);
+  // A clock that is behind may yet be corrected in steps, so it ends only an empty queue.
+  const usedMs = expiresMs && depthOf(view) > 0 ? view.queue.usedMs : idleSinceMs(view);
   return expiresMs &&
     usedMs &&
     state.claims.size === 0 &&

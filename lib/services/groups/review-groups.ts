@@ -5,7 +5,7 @@
 import { CLOCK_SKEW_MS, isAhead } from '../../core/clock-skew.ts';
 import { allViews, type GroupView } from '../../core/groups/group-view.ts';
 import { watchSteps } from '../../ports/clock.ts';
-import type { DueLease } from '../../ports/groups.ts';
+import type { DueLease, StoredGroup } from '../../ports/groups.ts';
 import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { ignoreGone, readGroup, viewOfLanes, withCorrectedTimes } from './load-group.ts';
@@ -72,8 +72,7 @@ async function reviewGroup(components: Components, review: Review): Promise<Revi
   const { check } = review;
   const group = await groups.load(check.streamId, check.name);
   if (!group || !isAhead(group.state.usedMs, clock.nowMs())) return undefined;
-  // By the right clock, such a group would then seem long idle, and lose its backlog to retention.
-  if (group.entry.settings.inactiveAfterMs !== undefined) return undefined;
+  if (endsWhenIdle(group)) return undefined;
   const loaded = await readGroup(components, { stream: check.stream, group: check.name });
   const leasedUntilMs = endOfLeases(await viewOfLanes(components, loaded));
   const leftMs = leasedUntilMs - loaded.state.usedMs;
@@ -87,4 +86,9 @@ async function reviewGroup(components: Components, review: Review): Promise<Revi
 function endOfLeases(view: GroupView): number {
   const claims = allViews(view).flatMap(({ state }) => [...state.claims.values()]);
   return claims.reduce((endMs, { deadlineMs }) => Math.max(endMs, deadlineMs), 0);
+}
+
+/** By a clock that is corrected later, such a group or queue would seem long idle. */
+function endsWhenIdle({ entry, state }: StoredGroup): boolean {
+  return state.queue ? state.queue.usedMs > 0 : entry.settings.inactiveAfterMs !== undefined;
 }

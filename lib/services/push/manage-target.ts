@@ -13,7 +13,6 @@ import {
   patchTarget,
   TARGETS_PER_STREAM_MAX,
 } from '../../core/push/parse-target.ts';
-import { isPausedByReceiver } from '../../core/push/plan-push.ts';
 import type { PushTarget } from '../../core/push/target.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import { quote } from '../../core/quote.ts';
@@ -291,8 +290,7 @@ async function hasLastingPause(
 ): Promise<boolean> {
   for (const { entry } of groups) {
     if (!entry.push?.paused) continue;
-    if (hasSameDestination(entry.push, next) || !isPausedByReceiver(await push.status(entry)))
-      return true;
+    if (hasSameDestination(entry.push, next) || !(await push.status(entry)).isGone) return true;
   }
   return false;
 }
@@ -321,7 +319,7 @@ async function saveInGroup<Target extends PushTarget | undefined>(
     if (target?.headers && !entry.push?.headers) await requireTargetLayout(components, target);
     const isSame = hasSameDestination(entry.push, target);
     const kept = isSame ? withoutWaits(await push.status(entry)) : {};
-    const status = isPauseKept ? kept : { ...kept, isPauseRequested: target?.paused || undefined };
+    const status = isPauseKept ? kept : { ...kept, isGone: undefined };
     const isSaved = await push.saveTarget(entry, { target, status, expected: entry.revision });
     return isSaved ? { target } : undefined;
   });

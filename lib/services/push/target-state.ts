@@ -166,7 +166,7 @@ export class TargetState {
   async pause(entry: StoredTarget['entry']): Promise<void> {
     const { components, telemetry } = this.#dependencies;
     const target = { ...entry.push, paused: true };
-    const change = { target, status: this.status, expected: entry.revision };
+    const change = { target, status: { ...this.status, isGone: true }, expected: entry.revision };
     if (!(await components.push.saveTarget(entry, change))) return;
     notifyChange(components, this.reference);
     const error = new Error('the target answered 410 Gone and is paused; resume or delete it');

@@ -1,8 +1,8 @@
 /** What a publisher learns about the idempotency keys of delayed messages. */
 import { expect } from 'vitest';
-import { test } from '../../support/api-test.ts';
+import { inProcess, test } from '../../support/api-test.ts';
 import { clientOf } from '../../support/client/client-api.ts';
-import { ok } from '../../support/queues/queue-steps.ts';
+import { newQueue, ok, routeToQueues } from '../../support/queues/queue-steps.ts';
 
 const DELAYED = { type: 'x-delayed-message', delayed_type: 'fanout' };
 
@@ -37,3 +37,22 @@ test("M11: a publisher's delayed repeat has the id of the first message", async 
     held: { id: held.id },
   });
 });
+
+inProcess('its hand on the clock')(
+  'M11: an expired key does not hold a message without a delay',
+  async ({ api }) => {
+    const queue = await newQueue(api, 'q');
+    await ok(api, 'PUT /v1/exchanges/x', DELAYED);
+    await routeToQueues(api, 'x', { q: '' });
+    const publish = (text, delay_ms) =>
+      ok(api, 'POST /v1/exchanges/x/messages', {
+        messages: [{ text, delay_ms, idempotency_key: 'k' }],
+      });
+    await publish('a', 1_000);
+    await api.clock.advance(86_400_000);
+    await api.release();
+    await publish('b', 0);
+
+    expect(await queue.texts()).toEqual(['a', 'b']);
+  },
+);

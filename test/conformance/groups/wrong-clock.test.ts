@@ -1,5 +1,6 @@
 /** A clock that is wrong for a while, or on one instance, costs no message and no lease. */
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { queueReference, readGroup } from '../../../lib/services/groups/load-group.ts';
 import { runGroupReviews } from '../../../lib/services/groups/review-groups.ts';
 import document from '../../golden/openapi.json' with { type: 'json' };
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
@@ -119,7 +120,20 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 
-  test('CL6: after a lasting step back, a queue lives while it is used, and then expires', async () => {
+  test('CL6: a queue keeps its messages when the clock is corrected in two steps', async () => {
+    const api = start({ store });
+    const queue = await newQueue(api, 'q', { expires: '1h' });
+    await queue.publish('a');
+    step(api, -2 * HOUR_MS);
+    await queue.peek();
+    for (const ms of [2 * HOUR_MS - 90_000, 90_000]) {
+      step(api, ms);
+      await api.expire();
+      expect((await queue.describe()).depth).toBe(1);
+    }
+  });
+
+  test('CL6: after a lasting step back, an empty queue lives while it is used, and then expires', async () => {
     const api = start({ store });
     const queue = await newQueue(api, 'q', { expires: '1h' });
     step(api, -100 * HOUR_MS);
@@ -167,8 +181,8 @@ describe('a server that starts with its clock behind', () => {
   test('CL6 CL7: makes no queue or group seem idle', async () => {
     const { right, pass } = await startBoth({ inactive_after: '1h' });
     await pass(200);
-    const { streamId } = await right.components.log.tail('s');
-    expect((await right.components.groups.load(streamId, 'g')).state.usedMs).toBe(START_MS);
+    for (const reference of [{ stream: 's', group: 'g' }, queueReference('q')])
+      expect((await readGroup(right.components, reference)).state.usedMs).toBe(START_MS);
     await right.expire();
     expect((await ok(right, 'GET /v1/queues/q')).depth).toBe(3);
   });
