@@ -1,4 +1,4 @@
-import { configDefaults, defineConfig } from 'vitest/config';
+import { defineConfig } from 'vitest/config';
 import { OWN_SUITES, QUICK_FILES } from './test/suites/suites.ts';
 import { SHARED_OPTIONS } from './test/support/vitest-options.ts';
 
@@ -19,7 +19,7 @@ const PROJECTS = [
 ];
 
 const EXCLUDED = [
-  ...configDefaults.exclude,
+  ...SHARED_OPTIONS.exclude,
   ...Object.values(OWN_SUITES).map((folder) => `${folder}/**`),
 ];
 

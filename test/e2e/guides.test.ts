@@ -43,7 +43,7 @@ async function runProgram(code) {
   const running = promisify(execFile)(
     process.execPath,
     ['--input-type=module-typescript', '-e', program],
-    { env: {} },
+    { env: { NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE } },
   );
   const { child } = running;
   onTestFinished(() => child.kill());

@@ -3,17 +3,14 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { APPLICATION_ID } from '../../lib/embedded/sqlite/schema.ts';
-import { startServerProcess } from '../support/server-process.ts';
+import { SERVER_ENTRY, startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
-
-const ENTRY = fileURLToPath(new URL('../../lib/server.ts', import.meta.url));
 
 /** Runs a server that must fail to start, and returns its exit code and output. */
 function failToStart(flags: readonly string[], environment: NodeJS.ProcessEnv = {}) {
-  const { status, stderr, stdout } = spawnSync(process.execPath, [ENTRY, ...flags], {
+  const { status, stderr, stdout } = spawnSync(process.execPath, [SERVER_ENTRY, ...flags], {
     encoding: 'utf8',
     env: { ...process.env, ...environment },
     timeout: 20_000,

@@ -2,7 +2,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-const ENTRY = fileURLToPath(new URL('../../lib/server.ts', import.meta.url));
+/** `.ci/run` sets the variable to a bundle, which starts faster. */
+export const SERVER_ENTRY =
+  process.env['VARVE_TEST_SERVER'] ??
+  fileURLToPath(new URL('../../lib/server.ts', import.meta.url));
 const START_MS_MAX = 50_000;
 
 export interface ServerProcess {
@@ -40,7 +43,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const [command = process.execPath, ...rest] = [
     ...(options.under ?? []),
     process.execPath,
-    ...[options.entry ?? ENTRY].flat(),
+    ...[options.entry ?? SERVER_ENTRY].flat(),
     ...flags,
     ...(options.flags ?? []),
   ];

@@ -1,6 +1,7 @@
 /** Vitest options for the suites with many files. */
 import { join } from 'node:path';
 import process from 'node:process';
+import { IS_SHORT } from './full-run.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -9,6 +10,8 @@ process.env['NODE_COMPILE_CACHE'] ??= join(ROOT, 'node_modules/.cache/stripped')
 
 export const SHARED_OPTIONS = {
   root: ROOT,
+  // Projects do not inherit the `--exclude` of .ci/run.
+  exclude: ['**/node_modules/**', ...(IS_SHORT ? ['**/*.full.test.ts'] : [])],
   pool: 'forks',
   // The default leaves one core idle.
   maxWorkers: '100%',

@@ -8,7 +8,7 @@ import { LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
 import { connect } from '../../../lib/client/connect.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
 import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
-import { IS_SHORT } from '../../support/full-test.ts';
+import { IS_SHORT } from '../../support/full-run.ts';
 import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

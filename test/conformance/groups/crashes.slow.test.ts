@@ -2,8 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { clientOf, fetchOf } from '../../support/client/client-api.ts';
-import { IS_FULL, variantsFor } from '../../support/full-run.ts';
-import { STORES } from '../../support/groups/group-test.ts';
+import { IS_FULL, storesOr } from '../../support/full-run.ts';
 import { DONE, GROUP, HOOK, QUEUE } from '../../support/push/pushing.ts';
 import { LEASE_MS, open, receiveAll, SOURCES } from './crash-steps.ts';
 
@@ -122,10 +121,8 @@ async function expectOnlyBadDead({ dead, done, all, crashes }, error, crashesMax
   for (const { headers } of letters) expect(JSON.stringify(headers['x-death'])).toContain(error);
 }
 
-describe.each(STORES)('in %s', (store) => {
-  const onThisStore = (cases) => cases.filter((_, at) => variantsFor(at, STORES).includes(store));
-
-  test.for(onThisStore(CASES))(
+describe.each(storesOr('embedded'))('in %s', (store) => {
+  test.for(CASES)(
     'S22: in a $source, only the messages die that end a worker with $concurrency claims of $max',
     async (size) => {
       const world = await open(store, size, 3);
@@ -148,7 +145,7 @@ describe.each(STORES)('in %s', (store) => {
     },
   );
 
-  test.for(onThisStore(CASES))(
+  test.for(CASES)(
     'S22: in a $source, only the messages die that end a receiver with $concurrency calls of $max',
     async (size) => {
       const world = await open(store, size, 3);
@@ -158,7 +155,7 @@ describe.each(STORES)('in %s', (store) => {
     },
   );
 
-  test.for(onThisStore(PROXY_CASES))(
+  test.for(PROXY_CASES)(
     'PU16: in a $source, only the messages die that end a receiver behind a proxy, with $concurrency calls of $max',
     async (size) => {
       const world = await open(store, size, 3);

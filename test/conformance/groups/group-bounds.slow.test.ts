@@ -3,7 +3,7 @@
 import { describe, expect } from 'vitest';
 import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';
 import type { LocalApi } from '../../support/api.ts';
-import { IS_SHORT } from '../../support/full-test.ts';
+import { IS_SHORT } from '../../support/full-run.ts';
 import {
   ack,
   declareGroup,

@@ -4,6 +4,7 @@ import { LostMessages } from '../../../lib/ports/store-error.ts';
 import { createApi } from '../../support/api.ts';
 import { clientOf } from '../../support/client/client-api.ts';
 import { groupOf, work } from '../../support/client/client-group-steps.ts';
+import { storesOr } from '../../support/full-run.ts';
 import {
   ack,
   declareGroup,
@@ -15,7 +16,7 @@ import {
   receive,
   shown,
 } from '../../support/groups/group-steps.ts';
-import { groupTest, STORES } from '../../support/groups/group-test.ts';
+import { groupTest } from '../../support/groups/group-test.ts';
 import { metricValue } from '../../support/http/metric-values.ts';
 import { createStream, STREAM } from '../../support/publish/publish-steps.ts';
 import { deadTo, elapse, newQueue, ok, withBackOff } from '../../support/queues/queue-steps.ts';
@@ -47,7 +48,7 @@ async function nackEach(api, claim, fields = {}) {
   for (const offset of offsetsIn(claim)) await nack(api, claim, { offsets: [offset], ...fields });
 }
 
-describe.each(STORES)('a removed message, in %s', (store) => {
+describe.each(storesOr('aws'))('a removed message, in %s', (store) => {
   const test = groupTest(store);
 
   test.for(['a receive', 'a description'])(
@@ -184,7 +185,7 @@ describe.each(STORES)('a removed message, in %s', (store) => {
   });
 });
 
-describe.each(STORES)('retain_retries, in %s', (store) => {
+describe.each(storesOr('aws'))('retain_retries, in %s', (store) => {
   const test = groupTest(store);
 
   async function open(api, count, settings = {}) {
@@ -275,7 +276,7 @@ describe.each(STORES)('retain_retries, in %s', (store) => {
   });
 });
 
-describe.each(STORES)('a lost message, in %s', (store) => {
+describe.each(storesOr('aws'))('a lost message, in %s', (store) => {
   const test = groupTest(store);
 
   /** Once `lose` is called, the store no longer has the chunk with the offsets 2 and 3. */

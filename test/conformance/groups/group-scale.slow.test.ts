@@ -1,6 +1,7 @@
 /** Groups with enough members for lanes, and enough rows for parking. */
 import { describe, expect } from 'vitest';
 import { LostMessages } from '../../../lib/ports/store-error.ts';
+import { storesOr } from '../../support/full-run.ts';
 import {
   ack,
   declareGroup,
@@ -19,7 +20,7 @@ import {
   statuses,
   storedGroup,
 } from '../../support/groups/group-steps.ts';
-import { groupTest, STORES } from '../../support/groups/group-test.ts';
+import { groupTest } from '../../support/groups/group-test.ts';
 import { createStream, STREAM } from '../../support/publish/publish-steps.ts';
 import { range } from '../../support/read/read-steps.ts';
 
@@ -58,7 +59,7 @@ async function failEvens(api, count, rejection = (_offset) => ({})) {
   return evens;
 }
 
-describe.each(STORES)('a crowded group, in %s', (store) => {
+describe.each(storesOr('aws'))('a crowded group, in %s', (store) => {
   const test = groupTest(store);
 
   test('S2 S17: gives every worker a message, in order, and replays its claim', async ({ api }) => {
@@ -148,7 +149,7 @@ describe.each(STORES)('a crowded group, in %s', (store) => {
   });
 });
 
-describe.each(STORES)('a group after an outage, in %s', (store) => {
+describe.each(storesOr('aws'))('a group after an outage, in %s', (store) => {
   const test = groupTest(store);
 
   test('S12: delivers redriven messages in one claim, each with its own history', async ({

@@ -1,5 +1,6 @@
 import { describe, expect } from 'vitest';
 import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';
+import { storesOr } from '../../support/full-run.ts';
 import {
   ack,
   askFor,
@@ -10,12 +11,12 @@ import {
   receive,
   shown,
 } from '../../support/groups/group-steps.ts';
-import { groupTest, STORES } from '../../support/groups/group-test.ts';
+import { groupTest } from '../../support/groups/group-test.ts';
 import { createStream, STREAM, told } from '../../support/publish/publish-steps.ts';
 
 const LEASE_MS = 30_000;
 
-describe.each(STORES)('a receive, in %s', (store) => {
+describe.each(storesOr('aws'))('a receive, in %s', (store) => {
   const test = groupTest(store);
 
   test('S2 S5: is rejected at the limit of open claims', async ({ api }) => {

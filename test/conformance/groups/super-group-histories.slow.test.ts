@@ -6,8 +6,9 @@
 import fc from 'fast-check';
 import { describe, expect } from 'vitest';
 import { createApi, type LocalApi } from '../../support/api.ts';
+import { storesOr } from '../../support/full-run.ts';
 import { whileTimePasses } from '../../support/groups/group-steps.ts';
-import { groupTest, STORES } from '../../support/groups/group-test.ts';
+import { groupTest } from '../../support/groups/group-test.ts';
 import {
   declareSuperGroup,
   type FromPartition,
@@ -256,7 +257,7 @@ function firstOf({ messages }: FromPartition): number {
   return messages[0]?.offset ?? 0;
 }
 
-describe.each(STORES)('random histories of a super stream group, in %s', (store) => {
+describe.each(storesOr('aws'))('random histories of a super stream group, in %s', (store) => {
   const test = groupTest(store);
 
   test.for(['shared', 'single_active'])(

@@ -1,7 +1,7 @@
 /** How push tells a bad message from a failing target, and what it claims ahead. See also services/push/situations.test.ts. */
 import { describe, expect, test } from 'vitest';
 import { fileInProcess } from '../../support/api-test.ts';
-import { STORES } from '../../support/groups/group-test.ts';
+import { storesOr } from '../../support/full-run.ts';
 import {
   BUSY,
   DONE,
@@ -22,7 +22,7 @@ const BAD_GATEWAY = { kind: 'failed', code: 'http_502' };
 const numbers = (count: number) => Array.from({ length: count }, (_, n) => String(n));
 const gaps = (calls) => calls.slice(1).map(({ atMs }, at) => atMs - calls[at].atMs);
 
-describe.each(STORES)('%s', (store) => {
+describe.each(storesOr('embedded'))('%s', (store) => {
   /** `respond` returns nothing for a success. */
   async function target(path: string, { attempts = 4, settings = {}, ...fields }, respond) {
     const push = pushing({ store });

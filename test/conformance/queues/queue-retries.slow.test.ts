@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { fileInProcess } from '../../support/api-test.ts';
-import { STORES } from '../../support/groups/group-test.ts';
+import { storesOr } from '../../support/full-run.ts';
 import { elapse, textsIn, urgent } from '../../support/queues/queue-steps.ts';
 import { queueWith } from './retry-steps.ts';
 
@@ -26,7 +26,7 @@ async function checkReceive(queue, model, { priorities, max, delaysS, nowMs }) {
   }
 }
 
-describe.each(STORES)('%s', (store) => {
+describe.each(storesOr('aws'))('%s', (store) => {
   test('Q12: a retry keeps its priority, behind any number of earlier retries', async () => {
     const { api, queue, fail } = await queueWith({ store }, { max_priority: 9 });
     await queue.publish(...Array(70).fill(urgent('low', 1)));

@@ -1,6 +1,6 @@
 import process from 'node:process';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
-import { IS_FULL } from '../../support/full-run.ts';
+import { IS_FULL, IS_SHORT } from '../../support/full-run.ts';
 import { SHARED_OPTIONS } from '../../support/vitest-options.ts';
 import type { Stage } from './stage.ts';
 import { createWhereabouts } from './whereabouts.ts';
@@ -45,8 +45,8 @@ const whereabouts = createWhereabouts(
 
 /** `npm test` covers the API in process. By default, only what an ingress can alter is repeated through the functions. */
 function conformance(usual: string, short: string): string {
-  const names = process.env['VARVE_TEST_SHORT'] ? short : usual;
-  return `test/conformance/**/${IS_FULL ? '*' : `{${names}}{,.slow}`}.test.ts`;
+  const names = IS_SHORT ? short : usual;
+  return `test/conformance/**/${IS_FULL ? '*' : `{${names}}{,.full}`}.test.ts`;
 }
 const BUFFERED = 'content-encoding,entity-tags,methods,request-ids,read-formats,read-plan';
 const STREAMED = `${BUFFERED},message-bodies,event-stream,following-lines,waiting,list-streams,bindings,cloud-events,client-reading`;

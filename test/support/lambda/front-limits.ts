@@ -25,7 +25,7 @@ const FUNCTION_LIMITS: readonly FrontLimit[] = [
     name: /invalid UTF-8 is rejected: application\/json/,
     why: TEXT_CODED,
   },
-  { file: 'publishing-limits.slow', name: /decoded: JSON (?:gzip|zstd)/, why: TEXT_CODED },
+  { file: 'publishing-limits.full', name: /decoded: JSON (?:gzip|zstd)/, why: TEXT_CODED },
   { file: 'strict-requests.slow', name: /named: invalid UTF-8/, why: TEXT_CODED },
   {
     file: 'request-ids',
