@@ -1,14 +1,20 @@
 /** `npm test [-- FILE… VITEST_OPTION…]`: runs the quick tests, or else the given files, each in its own suite. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { globSync } from 'node:fs';
 import process from 'node:process';
 import { parseCLI } from 'vitest/node';
-import { commandsFor } from './suites.ts';
+import { commandsFor, omittedScripts, unmatched } from './suites.ts';
 
 const PROGRAMS = { vitest: 'node_modules/vitest/vitest.mjs', npm: process.env['npm_execpath'] };
 
 const args = process.argv.slice(2);
 const { filter, options } = parseCLI(['vitest', 'run', ...args]);
+const missing = unmatched(filter, globSync('test/**/*.test.ts'));
+if (missing.length > 0) {
+  process.stderr.write(`no test file matches ${missing.join(', ')}; check the path\n`);
+  process.exit(1);
+}
 let isStopped = Boolean(options.help);
 
 for (const [program, ...rest] of commandsFor(args, filter)) {
@@ -22,3 +28,8 @@ for (const [program, ...rest] of commandsFor(args, filter)) {
   const [code] = await once(child, 'exit');
   if (code !== 0) process.exitCode = code ?? 1;
 }
+
+for (const script of omittedScripts(filter))
+  process.stderr.write(`not included: npm run ${script}\n`);
+if (options.testNamePattern && filter.length === 0)
+  process.stderr.write('only the quick tests were searched; name a file or folder for others\n');

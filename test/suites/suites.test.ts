@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { commandsFor } from './suites.ts';
+import { commandsFor, omittedScripts, unmatched } from './suites.ts';
 
 const KILL = 'test/e2e/durability/kill.test.ts';
 
@@ -13,4 +13,9 @@ test.for([
   ],
 ])('npm test with the files %j runs %j', ([files, commands]) => {
   expect(commandsFor(['-u', ...files], files).map((words) => words.join(' '))).toEqual(commands);
+});
+
+test('npm test names what it would not run', () => {
+  expect(unmatched(['kill', `./${KILL}:12`, 'test/kil'], [KILL])).toEqual(['test/kil']);
+  expect(omittedScripts(['test/aws', 'test/e2e/amqp', KILL])).toEqual(['test:aws']);
 });

@@ -40,3 +40,17 @@ function scriptOf(file: string): string | undefined {
     ([, folder]) => !relative(folder, file).startsWith('..'),
   )?.[0];
 }
+
+/** The suites below one of the given folders, which need their own script. */
+export function omittedScripts(files: readonly string[]): string[] {
+  const isBelow = (folder: string) => files.some((file) => /^\w/.test(relative(file, folder)));
+  return Object.entries(OWN_SUITES).flatMap(([script, folder]) => (isBelow(folder) ? script : []));
+}
+
+/** Vitest ignores these beside one that matches. An argument can be part of a path, and end in a line number. */
+export function unmatched(files: readonly string[], existing: readonly string[]): string[] {
+  return files.filter((file) => {
+    const part = relative('.', file.replace(/:\d+$/, '')).toLowerCase();
+    return !existing.some((path) => path.toLowerCase().includes(part));
+  });
+}

@@ -117,7 +117,7 @@ fullTest('U5: a failed deployment leaves the layout as it is', async () => {
   expect(await layout()).toMatchObject({ version: 4 });
 });
 
-fullTest('U5: a deployment upgrades the table unless it is told not to', async () => {
+test('U5: a deployment upgrades the table unless it is told not to', async () => {
   await setLayout(4);
   await osls(['deploy', '--param', 'upgrade=false'], endpoint);
   expect(await layout()).toMatchObject({ version: 4 });
