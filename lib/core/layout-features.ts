@@ -50,4 +50,9 @@ export const LAYOUT_OF = {
   /** Older builds would take the exchange's settings for corrupt. */
   superStreamExchanges: 9,
   valueJournal: 9,
+
+  /** Older builds would pass over the messages that such a filter of a group selects. */
+  filterLists: 10,
+  holdOnFailure: 10,
+  streamOrder: 10,
 } as const;

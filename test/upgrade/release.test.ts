@@ -11,7 +11,7 @@ const RELEASES = {
   '0.2.0': { format: 11, layout: 7 },
   '0.3.0': { format: 12, layout: 8 },
   '0.4.0': { format: 13, layout: 9 },
-  '0.5.0': { format: 13, layout: 9 },
+  '0.5.0': { format: 14, layout: 10 },
 };
 
 const read = (name) => readFileSync(new URL(`../../${name}`, import.meta.url), 'utf8');

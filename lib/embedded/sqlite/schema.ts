@@ -9,7 +9,7 @@
 export const APPLICATION_ID = 0x56_41_52_56;
 
 /** Increment when an older version could not read what this one writes. */
-export const FORMAT_VERSION = 13;
+export const FORMAT_VERSION = 14;
 
 /** The turnover of a stream's deduplication cache as JSON, idempotency keys as truncated hashes, and the generations of stored offsets. */
 export const FORMAT_13_CHANGES = `

@@ -63,6 +63,9 @@ const FROM_4 = `
 /** Format 7 adds a flag to new segment files, and no tables. */
 const FROM_6 = '';
 
+/** Format 14 adds values to the settings of a group, and no tables. */
+const FROM_13 = '';
+
 /** Step n upgrades format n + 1 to the next. */
 const STEPS = [
   FROM_1,
@@ -77,6 +80,7 @@ const STEPS = [
   FORMAT_11_CHANGES,
   FORMAT_12_CHANGES,
   FORMAT_13_CHANGES,
+  FROM_13,
 ];
 
 export function upgradeFormat(database: DatabaseSync, version: number): void {
