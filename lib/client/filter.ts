@@ -1,11 +1,14 @@
 /** Filter options and the read request that carries them. A filter too long for a URL is sent by POST. */
 import { type ClientRequest, streamPath } from './transport.ts';
 
-/** Comma-separated values, an object of header and geo conditions, or an array of filters (SPEC F1-F3). */
+/**
+ * Comma-separated values, an object of header and geo conditions, or an array of filters (SPEC F1-F3). A list as a
+ * header's value means "one of", on servers from 0.5.0 on.
+ */
 export type Filter = string | { readonly [name: string]: unknown } | readonly Filter[];
 
 export interface FilterOptions {
-  /** Only messages that match: `'north,south'`, `{ region: 'eu' }`, `{ 'geo-within-radius': {…} }`. */
+  /** Only messages that match: `'north,south'`, `{ tenant: 'a', type: ['Opened', 'Closed'] }`, `{ 'geo-within-radius': {…} }`. */
   readonly filter?: Filter | undefined;
   /** Whether all parts of the filter must match (the default) or any one. */
   readonly match?: 'all' | 'any' | undefined;

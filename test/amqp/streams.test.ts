@@ -112,7 +112,7 @@ test('C9: a consumer continues from a rewind that followed a deletion', async ({
   expect(offsets(await reader.take(2))).toEqual([0, 1]);
 });
 
-test('AM14: value, header and geo filters', async ({ ch }) => {
+test('AM14 F11: value, header and geo filters', async ({ ch }) => {
   await declare(ch);
   await send(ch, { key: 's', headers: { 'x-stream-filter-value': 'eu,vip', n: 1 } }, 'a');
   await send(
@@ -131,6 +131,7 @@ test('AM14: value, header and geo filters', async ({ ch }) => {
     ['bc', { n: 2 }],
     ['c', { n: 2, m: 'x' }],
     ['ac', ['eu', { m: 'x' }], { 'x-filter-match-type': 'any' }],
+    ['c', { n: [1, 2], m: 'x' }, { 'x-filter-match-type': 'any' }],
     ['ac', 'eu', { 'x-stream-match-unfiltered': true }],
     ['b', { 'geo-within-radius': { lat: 59, lon: 18, radius_km: 50 } }],
     ['b', { 'geo-bbox': { min_lat: 59, max_lat: 60, min_lon: 18, max_lon: 19 } }],

@@ -25,7 +25,7 @@ function wants(messages: readonly Headers[], filter: Partial<MessageFilter>): bo
 }
 
 const value = (text: string): FilterPart => ({ kind: 'value', value: text });
-const header = (name: string, text: string): FilterPart => ({ kind: 'header', name, text });
+const header = (name: string, ...texts: string[]): FilterPart => ({ kind: 'header', name, texts });
 const radius = (lat: number, lon: number, radiusKm: number): FilterPart => {
   return { kind: 'radius', center: { lat, lon }, radiusKm };
 };
@@ -54,6 +54,8 @@ describe('F7: the block filter decides whether to read a block when', () => {
     ['the filter is empty under match=any', { parts: [], match: any }, true],
     ['it has the header', { parts: [header('city', 'Oslo')] }, true],
     ['the header has another value', { parts: [header('city', 'Bern')] }, false],
+    ['it has a value of a list', { parts: [header('city', 'Bern', 'Oslo')] }, true],
+    ['it has no value of a list', { parts: [header('city', 'Bern', 'Rome')] }, false],
     ['it has the value and the header', { parts: [value('cold'), header('city', 'Oslo')] }, true],
     ['it has no coordinates', { parts: [radius(0, 0, 20_000)] }, false],
     [

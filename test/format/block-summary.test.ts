@@ -124,7 +124,7 @@ describe('a summary', () => {
         const summary = summarize(all.map((one) => message({ headers: one })));
         const texts = all.flatMap((one) => Object.entries(JSON.parse(JSON.stringify(one))));
         const missed = texts.filter(
-          ([name, text]) => !mayContainHeader(summary, name, String(text)),
+          ([name, text]) => !mayContainHeader(name, [String(text)])(summary),
         );
         expect(missed).toEqual([]);
       }),
@@ -135,7 +135,7 @@ describe('a summary', () => {
     const headers = bytes(`{"n":${digits}}`);
     const summary = summarize([{ ...message({}), headers }]);
 
-    expect(mayContainHeader(summary, 'n', digits)).toBe(true);
+    expect(mayContainHeader('n', [digits])(summary)).toBe(true);
   });
 
   test('rules out most absent header values', () => {
@@ -148,23 +148,23 @@ describe('a summary', () => {
       ['', ''],
     ] as const;
 
-    expect(others.filter(([name, text]) => mayContainHeader(summary, name, text))).toEqual([]);
+    expect(others.filter(([name, text]) => mayContainHeader(name, [text])(summary))).toEqual([]);
   });
 
   test('records only the presence of a high-cardinality header', () => {
     const numbered = Array.from({ length: 9_000 }, (_, id) => message({ headers: { id, a: 'b' } }));
     const summary = summarize(numbered);
 
-    expect(mayContainHeader(summary, 'id', '123456789')).toBe(true);
-    expect(mayContainHeader(summary, 'a', 'b')).toBe(true);
-    expect(mayContainHeader(summary, 'a', 'c')).toBe(false);
+    expect(mayContainHeader('id', ['123456789'])(summary)).toBe(true);
+    expect(mayContainHeader('a', ['b'])(summary)).toBe(true);
+    expect(mayContainHeader('a', ['c'])(summary)).toBe(false);
     expect(summary.headers?.length).toBe(8);
   });
 
   test('from an older writer may contain any header', () => {
     const summary = withoutHeaders(summarize([message({})]));
 
-    expect(mayContainHeader(summary, 'a', 'b')).toBe(true);
+    expect(mayContainHeader('a', ['b'])(summary)).toBe(true);
   });
 
   test.each([

@@ -9,7 +9,9 @@ test('IN2 F7: a packed block is not skipped for an HTTP header in another letter
   builder.add(encodeRecords([{ body: Buffer.from('1'), contentType: 'text/plain', headers }]), 1);
   const summary = builder.finish();
   const mayMatch = (text) =>
-    createBlockFilter({ match: 'all', parts: [{ kind: 'header', name: 'Region', text }] })(summary);
+    createBlockFilter({ match: 'all', parts: [{ kind: 'header', name: 'Region', texts: [text] }] })(
+      summary,
+    );
 
   expect([mayMatch('eu'), mayMatch('us')]).toEqual([true, false]);
 });

@@ -53,16 +53,26 @@ export class FilterHeaders {
   }
 
   /** A number is compared by the digits it was written with; objects and arrays equal nothing. */
-  equals(expected: string, text: string): boolean {
+  isOneOf(expected: string, { texts, numbers }: WantedTexts): boolean {
     const name = storedName(this.#text, expected);
     if (!Object.hasOwn(this.members, name)) return false;
     const value = this.members[name];
-    if (typeof value !== 'number') return comparedText(value) === text;
+    if (typeof value !== 'number') return texts.has(comparedText(value));
     // Extracting the source digits is several times slower, so compare numerically first.
-    if (Number(text) !== value) return false;
+    if (!numbers.has(value)) return false;
     this.#digits ??= outerNumbers(this.#text);
-    return this.#digits.get(name) === text;
+    return texts.has(this.#digits.get(name));
   }
+}
+
+/** Sets, so that the time per message does not grow with the length of a list. */
+interface WantedTexts {
+  readonly texts: ReadonlySet<string | undefined>;
+  readonly numbers: ReadonlySet<number>;
+}
+
+export function wantedTexts(texts: readonly string[]): WantedTexts {
+  return { texts: new Set(texts), numbers: new Set(texts.map(Number)) };
 }
 
 /** Numbers use their shortest form. Undefined for objects and arrays, which never match. */

@@ -16,8 +16,8 @@ export interface GeoBox {
 export type FilterPart =
   /** One of the message's filter values, compared exactly. */
   | { readonly kind: 'value'; readonly value: string }
-  /** Matches a header by the string form of its value. */
-  | { readonly kind: 'header'; readonly name: string; readonly text: string }
+  /** Matches a header whose value has one of these string forms. */
+  | { readonly kind: 'header'; readonly name: string; readonly texts: readonly string[] }
   | { readonly kind: 'radius'; readonly center: GeoPoint; readonly radiusKm: number }
   | { readonly kind: 'box'; readonly box: GeoBox }
   /** At least three points; the ring closes implicitly. */

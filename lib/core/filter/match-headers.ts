@@ -4,7 +4,7 @@
  */
 import { assert } from '../assert.ts';
 import type { FilterPart, MessageFilter } from './filter.ts';
-import { FilterHeaders } from './filter-headers.ts';
+import { FilterHeaders, wantedTexts } from './filter-headers.ts';
 import { type GeoTest, withinBox, withinPolygon, withinRadius } from './geo-area.ts';
 
 export type HeadersMatcher = (headers: Uint8Array | undefined) => boolean;
@@ -15,6 +15,8 @@ const VALUE_HEADER = 'x-stream-filter-value';
 const LAT_HEADER = 'x-geo-lat';
 /** Above this, a set beats a linear search. A message may have thousands of values. */
 const SEARCHED_MAX = 4;
+/** Searching the headers for more texts takes longer than parsing them. */
+const PRECHECKED_MAX = 8;
 
 export function createMatcher(filter: MessageFilter): HeadersMatcher {
   if (filter.parts.length === 0) return () => true;
@@ -71,7 +73,7 @@ function hasAny(values: readonly string[], expected: readonly string[]): boolean
 function testOf(part: FilterPart): HeadersTest {
   switch (part.kind) {
     case 'header':
-      return (headers) => headers.mayHold(part.text) && headers.equals(part.name, part.text);
+      return headerTest(part.name, part.texts);
     case 'radius':
       return geoTest(withinRadius(part.center, part.radiusKm));
     case 'box':
@@ -81,6 +83,12 @@ function testOf(part: FilterPart): HeadersTest {
     case 'value':
       assert(false, () => 'values are tested together');
   }
+}
+
+function headerTest(name: string, texts: readonly string[]): HeadersTest {
+  const wanted = wantedTexts(texts);
+  if (texts.length > PRECHECKED_MAX) return (headers) => headers.isOneOf(name, wanted);
+  return (headers) => texts.some((text) => headers.mayHold(text)) && headers.isOneOf(name, wanted);
 }
 
 function geoTest(isWithin: GeoTest): HeadersTest {

@@ -1,11 +1,20 @@
 /**
  * Flattens a filter into a list of parts. A filter is a string of comma-separated values, an object, or an array of
  * filters; nesting has no meaning. The size is limited because every part runs against every scanned message (SPEC
- * F1-F5, F8).
+ * F1-F5, F8, F11).
  */
 import { FILTER_DEPTH_MAX, FILTER_PARTS_MAX, FILTER_POINTS_MAX } from '../log/limits.ts';
 import type { FilterPart, MessageFilter } from './filter.ts';
 import { FilterError, fieldPath } from './filter-error.ts';
+import { comparedText } from './filter-headers.ts';
+import {
+  contradiction,
+  emptyList,
+  type FilterWarning,
+  nestingIgnored,
+  notComparable,
+  type PlacedPart,
+} from './filter-warnings.ts';
 import { GEO_PARSERS } from './parse-geo.ts';
 import { isRawObject, nestingDepth, parseRawJson, RawNumber } from './raw-json.ts';
 
@@ -15,38 +24,59 @@ export interface RawFilter {
   readonly text: string;
   readonly match: MessageFilter['match'];
   readonly matchUnfiltered: boolean;
+  /** False for AMQP, where a list is one value that equals no header, as in the brokers. */
+  readonly hasLists?: boolean;
+}
+
+export interface AcceptedFilter {
+  readonly kind: 'ok';
+  readonly filter: MessageFilter;
+  readonly warnings?: readonly FilterWarning[];
+  /** The path of the first list that can match, which older builds never do (SPEC F13). */
+  readonly listPath?: string;
+  readonly unmatchable?: string;
 }
 
 export type ParsedFilter =
-  | {
-      readonly kind: 'ok';
-      readonly filter: MessageFilter;
-      /** The path of the first part that cannot match any message. */
-      readonly unmatchable?: string;
-    }
+  | AcceptedFilter
   /** `reason` includes the field path. */
   | { readonly kind: 'reject'; readonly path: string; readonly reason: string };
 
 const VALUES = 'x-stream-filter';
 const ROOT_PATH = 'filter';
+const JSON_START = /^\s*[[{]/;
 
-/** Values are split at commas, so none can contain one. */
-const MATCHES_NOTHING: FilterPart = { kind: 'value', value: ',' };
-
-export function parseFilter({ kind, text, match, matchUnfiltered }: RawFilter): ParsedFilter {
-  const parts = new Parts();
+export function parseFilter({
+  kind,
+  text,
+  match,
+  matchUnfiltered,
+  hasLists = true,
+}: RawFilter): ParsedFilter {
+  const parts = new Parts(hasLists);
   try {
-    const isJson = kind === 'json' || /^\s*[[{]/.test(text);
+    const isJson = kind === 'json' || JSON_START.test(text);
     addFilter(parts, isJson ? parseJson(text) : text, ROOT_PATH);
   } catch (error) {
     if (!(error instanceof FilterError)) throw error;
     return { kind: 'reject', path: error.path, reason: error.message };
   }
+  const { all, unmatchable, nested, listPath } = parts;
+  const warnings = [unmatchable, match === 'all' ? contradiction(all) : nested].filter(
+    (warning) => warning !== undefined,
+  );
   return {
     kind: 'ok',
-    filter: { match, parts: parts.all, matchUnfiltered },
-    ...(parts.unmatchable !== undefined && { unmatchable: parts.unmatchable }),
+    filter: { match, parts: all.map(({ part }) => part), matchUnfiltered },
+    ...(warnings.length > 0 && { warnings }),
+    ...(listPath !== undefined && { listPath }),
+    ...(unmatchable && { unmatchable: unmatchable.field }),
   };
+}
+
+/** The array of the filters that a query repeats, as text so that numbers keep their digits. */
+export function joinFilters(texts: readonly string[]): string {
+  return `[${texts.map((text) => (JSON_START.test(text) ? text : JSON.stringify(text))).join(',')}]`;
 }
 
 /** Case-insensitive. Undefined for anything but `all` or `any` (SPEC F4). */
@@ -56,9 +86,16 @@ export function parseMatch(text: string): MessageFilter['match'] | undefined {
 }
 
 class Parts {
-  readonly all: FilterPart[] = [];
-  unmatchable: string | undefined;
+  readonly all: PlacedPart[] = [];
+  readonly hasLists: boolean;
+  unmatchable: FilterWarning | undefined;
+  nested: FilterWarning | undefined;
+  listPath: string | undefined;
   #points = 0;
+
+  constructor(hasLists: boolean) {
+    this.hasLists = hasLists;
+  }
 
   add(part: FilterPart, path: string): void {
     if (part.kind === 'polygon') this.#points += part.points.length;
@@ -71,8 +108,7 @@ class Parts {
     if (this.all.length === FILTER_PARTS_MAX) {
       throw new FilterError(path, `a filter may have at most ${FILTER_PARTS_MAX} parts`);
     }
-    if (part === MATCHES_NOTHING) this.unmatchable ??= path;
-    this.all.push(part);
+    this.all.push({ part, path });
   }
 }
 
@@ -93,6 +129,8 @@ function addFilter(parts: Parts, value: unknown, path: string): void {
     addValues(parts, value, path);
   } else if (Array.isArray(value)) {
     value.forEach((element: unknown, at) => {
+      if (value.length > 1 && isRawObject(element) && Object.keys(element).length > 1)
+        parts.nested ??= nestingIgnored(`${path}[${at}]`);
       addFilter(parts, element, `${path}[${at}]`);
     });
   } else if (isRawObject(value)) {
@@ -127,7 +165,7 @@ function addField(parts: Parts, { name, member, path }: FilterField): void {
   if (parseGeo !== undefined) {
     parts.add(parseGeo(member, inside), inside);
   } else if (name !== VALUES) {
-    parts.add(headerPart(name, member), inside);
+    parts.add({ kind: 'header', name, texts: headerTexts(parts, member, inside) }, inside);
   } else if (typeof member === 'string') {
     addValues(parts, member, inside);
   } else {
@@ -135,8 +173,18 @@ function addField(parts: Parts, { name, member, path }: FilterField): void {
   }
 }
 
-function headerPart(name: string, value: unknown): FilterPart {
-  if (value instanceof RawNumber) return { kind: 'header', name, text: value.text };
-  if (typeof value === 'object' && value !== null) return MATCHES_NOTHING;
-  return { kind: 'header', name, text: String(value) };
+/** Rejects nothing and limits no length, because groups of older builds may have stored any list. */
+function headerTexts(parts: Parts, member: unknown, path: string): readonly string[] {
+  const isList = Array.isArray(member) && parts.hasLists;
+  const given = (isList ? member : [member]).map(scalarText);
+  const texts = given.filter((text) => text !== undefined);
+  const unusable = given.indexOf(undefined);
+  if (given.length === 0) parts.unmatchable ??= emptyList(path);
+  if (unusable >= 0) parts.unmatchable ??= notComparable(isList ? `${path}[${unusable}]` : path);
+  if (isList && texts.length > 0) parts.listPath ??= path;
+  return texts;
+}
+
+function scalarText(value: unknown): string | undefined {
+  return value instanceof RawNumber ? value.text : comparedText(value);
 }

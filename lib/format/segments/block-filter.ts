@@ -37,10 +37,7 @@ function partFilter(part: FilterPart): BlockFilter {
     case 'value':
       return (summary) => mayContainValue(summary, part.value);
     case 'header':
-      // HTTP headers are stored in lower case and match in any case.
-      return (summary) =>
-        mayContainHeader(summary, part.name, part.text) ||
-        mayContainHeader(summary, part.name.toLowerCase(), part.text);
+      return headerFilter(part.name, part.texts);
     case 'box':
       return touching([part.box]);
     case 'polygon':
@@ -48,6 +45,13 @@ function partFilter(part: FilterPart): BlockFilter {
     case 'radius':
       return touching(boxesOf(part.center, part.radiusKm));
   }
+}
+
+/** HTTP headers are stored in lower case and match in any case. */
+function headerFilter(name: string, texts: readonly string[]): BlockFilter {
+  const spellings = new Set([name, name.toLowerCase()]);
+  const tests = Array.from(spellings, (spelling) => mayContainHeader(spelling, texts));
+  return (summary) => tests.some((test) => test(summary));
 }
 
 /** Overlapping bounds only mean that a match is possible. */

@@ -9,7 +9,7 @@
 import type { GeoBox } from '../../core/filter/filter.ts';
 import { type VarintReader, varintBytes, writeVarint } from '../../wire/varint.ts';
 import { CorruptChunk } from '../corrupt-chunk.ts';
-import { mayContain } from './bloom-filter.ts';
+import { mayContain, mayContainAny } from './bloom-filter.ts';
 
 export interface BlockSummary {
   /** Bloom filters, see format/bloom-filter. */
@@ -41,11 +41,17 @@ export function mayContainKey(summary: BlockSummary, key: Uint8Array): boolean {
   return mayContain(summary.keys, key);
 }
 
-/** False only when no header of this name equals the text (SPEC F3). */
-export function mayContainHeader({ headers }: BlockSummary, name: string, text: string): boolean {
-  if (headers === undefined || mayContain(headers, wildcardEntry(name))) return true;
+/** The test is false only when no header of this name equals one of the texts (SPEC F3, F11). */
+export function mayContainHeader(
+  name: string,
+  texts: readonly string[],
+): (summary: BlockSummary) => boolean {
+  if (texts.length === 0) return () => false;
   // Numbers are indexed in their shortest form.
-  return [text, String(Number(text))].some((one) => mayContain(headers, headerEntry(name, one)));
+  const forms = new Set([...texts, ...texts.map((text) => String(Number(text)))]);
+  const entries = Array.from(forms, (text) => headerEntry(name, text));
+  const mayMatch = mayContainAny([wildcardEntry(name), ...entries]);
+  return ({ headers }) => headers === undefined || mayMatch(headers);
 }
 
 /** The Bloom filter entry for a header and its `comparedText`. */

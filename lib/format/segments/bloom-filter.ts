@@ -40,7 +40,16 @@ export class BloomBuilder {
 }
 
 export function mayContain(bloom: Uint8Array, entry: string | Uint8Array): boolean {
-  const hash = crc32(entry);
+  return mayContainHash(bloom, crc32(entry));
+}
+
+/** Hashes the entries once, for testing many filters. */
+export function mayContainAny(entries: Iterable<string>): (bloom: Uint8Array) => boolean {
+  const hashes = Uint32Array.from(entries, (entry) => crc32(entry));
+  return (bloom) => bloom.length > 0 && hashes.some((hash) => mayContainHash(bloom, hash));
+}
+
+function mayContainHash(bloom: Uint8Array, hash: number): boolean {
   const step = stepOf(hash);
   const bits = 8 * bloom.length;
   for (let probe = 0; probe < PROBES; probe++) {

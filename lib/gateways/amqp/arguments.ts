@@ -169,10 +169,9 @@ function streamFilter(
   const match = typeof type === 'string' && parseMatch(type);
   if (!match) throw preconditionFailed('x-filter-match-type must be all or any');
   const matchUnfiltered = flag(args, 'x-stream-match-unfiltered');
-  return text === undefined
-    ? undefined
-    : accepted(parseFilter({ kind: 'json', text, match, matchUnfiltered }), 'x-stream-filter')
-        .filter;
+  if (text === undefined) return undefined;
+  const parsed = parseFilter({ kind: 'json', text, match, matchUnfiltered, hasLists: false });
+  return accepted(parsed, 'x-stream-filter').filter;
 }
 
 /** Preserves the digits of 64-bit integers. */

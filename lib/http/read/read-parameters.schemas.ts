@@ -47,7 +47,7 @@ const START = {
 export const startSchema = z.strictObject(START);
 
 const FILTER =
-  'Returns only matching messages. A string lists filter values: `north,south`. An object matches headers (`{"region":"eu"}`), filter values (`x-stream-filter`) or locations (`geo-within-radius`, `geo-bbox`, `geo-polygon`). An array combines filters.';
+  'Returns only matching messages. A string lists filter values: `north,south`. An object matches headers (`{"region":"eu"}`, or one of several values with `{"type":["a","b"]}`), filter values (`x-stream-filter`) or locations (`geo-within-radius`, `geo-bbox`, `geo-polygon`). An array combines filters.';
 
 export const readSchema = z.strictObject({
   ...START,
@@ -84,7 +84,10 @@ export const readSchema = z.strictObject({
   filter: z
     .string()
     .optional()
-    .meta({ description: `${FILTER} JSON begins with \`{\` or \`[\`.`, ...FILTER_TEXT_FORMS }),
+    .meta({
+      description: `${FILTER} JSON begins with \`{\` or \`[\`. Repeating the parameter combines filters too.`,
+      ...FILTER_TEXT_FORMS,
+    }),
   match: z
     .string()
     .optional()

@@ -52,7 +52,8 @@ const OBJECT = {
     },
   },
   additionalProperties: {
-    description: 'A required header value, compared as text. Arrays and objects never match.',
+    description:
+      'A required header value, compared as text, or a list of which one must match. Objects never match.',
   },
 } as const;
 

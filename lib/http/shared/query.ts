@@ -1,9 +1,10 @@
 /**
  * Strict query parsing and schema validation. Repeated, unknown and malformed parameters are rejected, so a typo
- * never falls back to a default.
+ * never falls back to a default. Only `filter` may repeat (SPEC F1).
  */
 import * as z from 'zod';
 import { exactNumber } from '../../core/exact-number.ts';
+import { joinFilters } from '../../core/filter/parse-filter.ts';
 import { describeValue } from '../../core/quote.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { isObject, type JsonObject } from '../body/json-body.ts';
@@ -15,14 +16,19 @@ export function splitQuery(url: string): Map<string, string> {
   const mark = url.indexOf('?');
   if (mark < 0) return values;
 
+  const filters: string[] = [];
   const end = url.indexOf('#', mark);
   for (const pair of url.slice(mark + 1, end < 0 ? undefined : end).split('&')) {
     if (pair === '') continue;
     const equals = pair.indexOf('=');
     const name = decode(equals < 0 ? pair : pair.slice(0, equals), pair);
-    if (values.has(name)) throw invalid(name, `parameter ${name} appears twice; send it once`);
-    values.set(name, equals < 0 ? '' : decode(pair.slice(equals + 1), name));
+    if (values.has(name) && name !== 'filter')
+      throw invalid(name, `parameter ${name} appears twice; send it once`);
+    const value = equals < 0 ? '' : decode(pair.slice(equals + 1), name);
+    values.set(name, value);
+    if (name === 'filter') filters.push(value);
   }
+  if (filters.length > 1) values.set('filter', joinFilters(filters));
   return values;
 }
 

@@ -43,7 +43,7 @@ export function groupStep(
   return {
     changes: [reported],
     async check() {
-      await requireGroupLayout(components, settings);
+      await requireGroupLayout(components, settings, isMissing ? undefined : differing?.settings);
       if (!('group' in start)) return;
       const lacking = streams.filter((_, at) => existing[at] === undefined);
       const starts = await inWaves(lacking, (stream) =>

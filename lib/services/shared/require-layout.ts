@@ -5,8 +5,10 @@ import { newestGroupSetting } from '../../core/groups/parse-group.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
+import { hasSameFilter } from '../../core/policies/group-definition.ts';
 import { newestSetting } from '../../core/queues/queue-settings.ts';
 import type { StorePorts } from '../../ports/store-ports.ts';
+import { groupFilterOf } from './check-filter.ts';
 import { LogError } from './log-error.ts';
 
 /** Call before the first write of a request that uses `field`. */
@@ -14,6 +16,7 @@ export async function requireLayout(
   { layout }: Pick<StorePorts, 'layout'>,
   needed: number,
   field: string,
+  feature: string = field,
 ): Promise<void> {
   if (await layout.writable(needed)) return;
   // The cached state may predate `varve upgrade`.
@@ -26,7 +29,7 @@ export async function requireLayout(
     at === undefined
       ? `but the table has layout ${state.writable}: run \`varve upgrade\` once every function and server runs this version`
       : `and \`varve upgrade\` is waiting for older instances to stop: try again from ${at}`;
-  throw new LogError(`${field} needs table layout ${needed}, ${fix}`, {
+  throw new LogError(`${feature} needs table layout ${needed}, ${fix}`, {
     code: 'setting_not_supported',
     details: { field, ...(at !== undefined && { available_at: at }) },
   });
@@ -58,4 +61,8 @@ export async function requireGroupLayout(
   const newest = newestGroupSetting(settings);
   const stored = (before && newestGroupSetting(before)?.layout) ?? LAYOUT_OF.basics;
   if (newest && newest.layout > stored) await requireLayout(ports, newest.layout, newest.field);
+  // Older builds stored lists too, so a stored list is no evidence of the table's layout (SPEC F13).
+  const listPath = groupFilterOf(settings)?.listPath;
+  if (listPath === undefined || (before && hasSameFilter(before, settings))) return;
+  await requireLayout(ports, LAYOUT_OF.filterLists, listPath, `the list in ${listPath}`);
 }

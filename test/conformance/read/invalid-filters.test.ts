@@ -64,11 +64,11 @@ describe('an invalid filter is 400 with its field path:', () => {
     expect(told(await readByBody(api, fields, '"foo"'))).toMatchObject(wrong);
   });
 
-  test('F8: a duplicate filter parameter', async ({ api }) => {
+  test('F8: an empty one among repeated filter parameters', async ({ api }) => {
     await createFiltered(api);
-    const response = await api.call('GET /v1/streams/s/messages?filter=a&filter=b');
+    const response = await api.call('GET /v1/streams/s/messages?filter=a&filter=');
 
-    expect(told(response)).toMatchObject({ status: 400, field: 'filter' });
+    expect(told(response)).toMatchObject({ status: 400, field: 'filter[1]' });
   });
 
   test('F8: malformed JSON', async ({ api }) => {

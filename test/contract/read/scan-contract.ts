@@ -71,7 +71,14 @@ const WANTED: readonly (readonly [string, Wanted])[] = [
   ['any of two', any([value('v3'), value('v5')], (one) => has('v3')(one) || has('v5')(one))],
   [
     'a header',
-    all([{ kind: 'header', name: 'region', text: 'eu' }], ({ region }) => region === 'eu'),
+    all([{ kind: 'header', name: 'region', texts: ['eu'] }], ({ region }) => region === 'eu'),
+  ],
+  [
+    'a list',
+    all(
+      [{ kind: 'header', name: 'region', texts: ['nowhere', 'eu'] }],
+      ({ region }) => region === 'eu',
+    ),
   ],
   ['a box', all([NORTH], north)],
   ['a value or a box', any([value('v3'), NORTH], (one) => has('v3')(one) || north(one))],

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { FilterHeaders } from '../../../lib/core/filter/filter-headers.ts';
+import { FilterHeaders, wantedTexts } from '../../../lib/core/filter/filter-headers.ts';
 
 const read = (text: string) => new FilterHeaders(new Uint8Array(Buffer.from(text)));
 const parse = (text: string) => {
@@ -97,7 +97,7 @@ describe('comparing a header with a string', () => {
     ['null', 'null'],
     ['1,"a":2', '2'],
   ])('%s equals %s', (value, same) => {
-    expect(read(text(value)).equals('a', same)).toBe(true);
+    expect(read(text(value)).isOneOf('a', wantedTexts([same]))).toBe(true);
   });
 
   test.each([
@@ -112,12 +112,14 @@ describe('comparing a header with a string', () => {
     ['9', '7'],
     ['9', '8'],
   ])('%s does not equal %s', (value, other) => {
-    expect(read(text(value)).equals('a', other)).toBe(false);
+    expect(read(text(value)).isOneOf('a', wantedTexts([other]))).toBe(false);
   });
 
   test('an absent or inherited property never equals', () => {
-    expect(read('{}').equals('a', 'undefined')).toBe(false);
-    expect(read('{}').equals('toString', String(Object.prototype.toString))).toBe(false);
-    expect(read('[1]').equals('0', '1')).toBe(false);
+    expect(read('{}').isOneOf('a', wantedTexts(['undefined']))).toBe(false);
+    expect(read('{}').isOneOf('toString', wantedTexts([String(Object.prototype.toString)]))).toBe(
+      false,
+    );
+    expect(read('[1]').isOneOf('0', wantedTexts(['1']))).toBe(false);
   });
 });

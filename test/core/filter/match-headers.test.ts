@@ -147,17 +147,17 @@ function naively(headers: Record<string, string> | undefined, filter: MessageFil
   if (filter.matchUnfiltered && own === undefined) return true;
   const holds = filter.parts.map((part: FilterPart) => {
     if (part.kind === 'value') return own?.split(',').includes(part.value) ?? false;
-    return part.kind === 'header' && headers?.[part.name] === part.text;
+    return part.kind === 'header' && part.texts.includes(headers?.[part.name]);
   });
   return filter.match === 'all' ? !holds.includes(false) : holds.includes(true);
 }
 
-test('F3 F4 F5 F7: the matcher agrees with the naive implementation for any filter and headers', () => {
+test('F3 F4 F5 F7 F11: the matcher agrees with the naive implementation for any filter and headers', () => {
   const text = fc.constantFrom('', 'a', 'b', 'ab', 'a,b', '"', '\\', 'é', '\u2028', '1', '1.0');
   const name = fc.constantFrom('x-stream-filter-value', 'x', 'a', '"', 'é\\');
   const part: fc.Arbitrary<FilterPart> = fc.oneof(
     text.map((value) => ({ kind: 'value', value }) as const),
-    fc.record({ kind: fc.constant('header'), name, text }),
+    fc.record({ kind: fc.constant('header'), name, texts: fc.array(text, { maxLength: 12 }) }),
   );
   const filter = fc.record({
     match: fc.constantFrom('all', 'any'),

@@ -10,7 +10,7 @@ const partsOf = (text: string, kind?: 'query' | 'json') => {
 };
 
 const value = (text: string): FilterPart => ({ kind: 'value', value: text });
-const header = (name: string, text: string): FilterPart => ({ kind: 'header', name, text });
+const header = (name: string, ...texts: string[]): FilterPart => ({ kind: 'header', name, texts });
 const radius = { lat: 40.7, lon: -74, radius_km: 5 };
 const box = { min_lat: 40, max_lat: 41, min_lon: -75, max_lon: -73 };
 const points = [

@@ -13,7 +13,19 @@ import { plainTarget } from '../run-rounds.ts';
 
 const NUMBERS = ['0', '1', '-1', '1.0', '90', '-90.0', '180', '1e1', '1e999', '-0', '"1"', 'null'];
 const NAMES = ['x-stream-filter-value', 'x-geo-lat', 'x-geo-lon', 'a', '__proto__', 'toString'];
-const VALUES = ['"a"', '"a,b"', '""', '","', '"\\u0061"', '"é"', '[1]', '{}', 'true', '"true"'];
+const VALUES = [
+  '"a"',
+  '"a,b"',
+  '""',
+  '","',
+  '"\\u0061"',
+  '"é"',
+  '[1]',
+  '["a",1.0,{}]',
+  '{}',
+  'true',
+  '"true"',
+];
 const PIECES = ['foo', ',', ' ', '{', '[', ']', '}', '"', '\\', '"a":', '{}', '[]'];
 
 export const filters = plainTarget('filters', 5_000, (chance) => {
