@@ -10,6 +10,7 @@ export interface PushCall {
   /** Absent for a queue. */
   readonly group?: string;
   readonly ordering: Ordering;
+  readonly isSingleActive?: boolean;
   /** A message's id is this prefix followed by its offset. */
   readonly idPrefix: string;
   /** Exactly the messages to send, in delivery order. */

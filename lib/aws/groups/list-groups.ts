@@ -115,12 +115,13 @@ async function lowestHeld(
 
 async function lowestHolding(
   context: TableContext,
-  { groupId }: GroupEntry,
+  { groupId, settings }: GroupEntry,
   { kind, end, first }: HoldingClass & { readonly first: Offset },
 ): Promise<number> {
   for (let query = { kind, from: 0, limit: 1 }; ; ) {
     const rows = await loadRows(context, groupId, query);
-    const [holding, last] = [rows.find((row) => holdsRetention(row, first)), rows.at(-1)];
+    const holding = rows.find((row) => holdsRetention(row, first, settings));
+    const last = rows.at(-1);
     if (holding && rowOffset(holding) < end) return rowOffset(holding);
     if (holding || last === undefined || rows.length < query.limit) return Number.POSITIVE_INFINITY;
     query = { kind, from: rowOffset(last) + 1, limit: 1_000 };

@@ -220,7 +220,8 @@ function withSettings(command: Command): Command {
   return withSet(
     withBackoff(withFairness(withDeadLetters(command)))
       .option('--mode <mode>', 'shared or single_active')
-      .option('--ordering <kind>', 'none or key')
+      .option('--ordering <kind>', 'none, key or stream')
+      .option('--on-failure <action>', 'continue past a dead message, or hold its successors')
       .option('--lease <duration>', 'time to process a message, such as 30s')
       .option('--max-attempts <count>', 'failures after which a message is dead', integer)
       .option('--max-in-flight <count>', 'messages per member', integer)

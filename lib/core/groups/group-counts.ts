@@ -14,6 +14,7 @@ import {
   retainedRuns,
   unscannedRuns,
 } from './group-view.ts';
+import { heldRuns } from './held-messages.ts';
 import { countOf, firstOf, unionOf } from './offset-runs.ts';
 import { droppedCount } from './plan-drops.ts';
 
@@ -31,7 +32,7 @@ export interface GroupCounts {
   readonly dead: number;
   /** Messages that were removed or lost before the group had finished them (SPEC S19). */
   readonly dropped: number;
-  /** The lowest offset that is neither acknowledged nor dead, if any. */
+  /** The lowest offset that is neither acknowledged nor dead, if any. A dead message counts while it holds. */
   readonly oldest: Offset | undefined;
 }
 
@@ -65,7 +66,7 @@ export function countGroup(view: GroupView, cold: ColdCounts): GroupCounts {
   const inClaims = retainedRuns(view, unionOf(...views.map(inFlightRuns)));
   const expired = countOf(retainedRuns(view, runsOfRows(views.flatMap(expiredClaims))));
   const unparked = state.lanes ? committed : committedOf(withoutLines(state), first);
-  const lowest = [...ready, ...deferred, { runs: inClaims }].reduce(
+  const lowest = [...ready, ...deferred, { runs: inClaims }, { runs: heldRuns(view) }].reduce(
     (least, { runs }) => Math.min(least, firstOf(runs) ?? least),
     Math.min(unparked, cold.oldestParked ?? unparked),
   );

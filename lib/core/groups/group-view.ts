@@ -48,6 +48,8 @@ export interface GroupView {
   readonly nowMs: number;
   /** The parked rows that are due first, or `stale` after a change to parked rows. */
   readonly parked?: readonly DeliveryRow[] | 'stale';
+  /** The lowest dead rows of a group that is holding. Absent after a change to dead rows. */
+  readonly held?: readonly DeliveryRow[] | undefined;
   /** Some of the parked and dead rows that start below `first`. */
   readonly obsolete?: readonly DeliveryRow[];
   /** The lanes that were loaded, by index. */
@@ -222,6 +224,7 @@ export function viewAfter(view: GroupView, change: GroupChange): GroupView {
     rows: openRowsAfter(view.rows, rows),
     lanes,
     ...(touchesParked(rows) && { parked: parkedAfter(view, rows) }),
+    ...(view.held && touchesDead(rows) && { held: undefined }),
     ...(view.obsolete && { obsolete: unchangedRows(view.obsolete, rows) }),
   };
 }
@@ -259,6 +262,10 @@ function parkedAfter(
 
 export function touchesParked(rows: readonly RowChange[]): boolean {
   return rows.some(({ before, after }) => (before ?? after)?.isParked);
+}
+
+export function touchesDead(rows: readonly RowChange[]): boolean {
+  return rows.some(({ before, after }) => (before ?? after)?.state === 'dead');
 }
 
 /** Sorted by offset. Returns early because most changes touch no rows and there may be thousands. */

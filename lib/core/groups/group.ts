@@ -18,9 +18,12 @@ export type GroupId = string & { readonly brand: 'GroupId' };
 export const GROUP_MODES = ['shared', 'single_active'] as const;
 export type GroupMode = (typeof GROUP_MODES)[number];
 
-/** Whether messages with one key wait for each other (SPEC S13). */
-export const ORDERINGS = ['none', 'key'] as const;
+/** Which messages wait for each other: none, those with one key, or all (SPEC S13, S24). */
+export const ORDERINGS = ['none', 'key', 'stream'] as const;
 export type Ordering = (typeof ORDERINGS)[number];
+
+/** Whether the successors of a dead message are delivered (SPEC S25). */
+export const FAILURE_ACTIONS = ['continue', 'hold'] as const;
 
 /** The declared filter and its match options (SPEC F1-F5, F9). */
 export interface GroupFilter {
@@ -33,6 +36,7 @@ export interface GroupFilter {
 export interface GroupSettings extends RetryPolicy, Fairness {
   readonly mode: GroupMode;
   readonly ordering: Ordering;
+  readonly onFailure?: 'hold';
   readonly leaseMs: number;
   /** Per member (SPEC S2). */
   readonly maxInFlight: number;
@@ -44,6 +48,11 @@ export interface GroupSettings extends RetryPolicy, Fairness {
   /** Whether messages that await a retry or their key block retention (SPEC T8). */
   readonly retainRetries?: true;
   readonly deadLetter?: DeadLetterTarget;
+}
+
+/** Whether messages go out in one sequence, so that no other is chosen in place of the next. */
+export function isSerial({ mode, ordering }: GroupSettings): boolean {
+  return mode === 'single_active' || ordering === 'stream';
 }
 
 export function parseGroupName(text: string): ParsedName<GroupName> {

@@ -8,6 +8,9 @@ import { type OffsetRuns, offsetsOf, runsOf } from './offset-runs.ts';
 /** Returns undefined for a message without a key. */
 export type KeyOf = (at: Offset) => string | undefined;
 
+/** Under stream order, every message counts as having this key (SPEC S24). */
+export const STREAM_KEY = '';
+
 export interface KeyOrderInput {
   /** In-flight messages. */
   readonly out: OffsetRuns;

@@ -1,5 +1,5 @@
 /**
- * Chooses the messages of the next claim, in three stages (SPEC S2, S13, Q2):
+ * Chooses the messages of the next claim, in three stages (SPEC S2, S13, S24, Q2):
  *
  * 1. Order: {@link sourceOf} lists the waiting messages that come first, by offset or by rank.
  * 2. Admission: under key order, {@link chooseFromRows} and {@link admitFresh} leave out those whose key is busy.
@@ -26,6 +26,7 @@ import {
   type Source,
   unscannedRuns,
 } from './group-view.ts';
+import { heldFrom, heldRuns, isAtHoldLimit } from './held-messages.ts';
 import { inKeyOrder, type KeyOf, type KeyOrderInput, type OrderedMessages } from './key-order.ts';
 import {
   belowOffset,
@@ -40,7 +41,7 @@ import {
 } from './offset-runs.ts';
 import { DEFERRED_MAX } from './plan-maintenance.ts';
 import { GATHERED_MAX, ROWS_PER_CLAIM_MAX } from './plan-parking.ts';
-import { earliestReturned, isOffsetOrdered } from './single-active.ts';
+import { earliestReturned, isDue, isOffsetOrdered } from './single-active.ts';
 
 /** How a receiver that cuts its claims into calls picks and sizes them. A push runner has one. */
 export interface Picker {
@@ -103,6 +104,7 @@ export function sourceOf(
   max: number,
   { blocked }: ReceiveHints,
 ): Source | undefined {
+  if (view.settings.ordering === 'stream' && !takesTurns(view)) return nextInStream(view);
   if (isOffsetOrdered(view.settings) && !takesTurns(view))
     return earliestReturned(view) ?? freshSource(view);
   const [claim] = expiredClaims(view).toSorted((a, b) => a.first - b.first);
@@ -115,8 +117,22 @@ export function sourceOf(
   return isAtDeferralLimit(view) ? undefined : freshSource(view);
 }
 
-export function freshSource(view: GroupView): Source | undefined {
-  const [run] = unscannedRuns(view);
+/** The earliest unfinished messages, up to the first that must wait. Nothing is scanned past that one (SPEC S24). */
+function nextInStream(view: GroupView): Source | undefined {
+  if (view.state.claims.size > expiredClaims(view).length) return undefined;
+  const waiting = runsOfRows(idleRows(view).filter(({ row }) => !isDue(row, view)));
+  const end = Math.min(firstOf(waiting) ?? view.next, heldFrom(view));
+  const returned = earliestReturned(view);
+  if (returned === undefined) return freshSource(view, end);
+  // A group that had no ordering can have left unscanned messages below returned ones.
+  const freshFrom = firstOf(unscannedRuns(view)) ?? end;
+  const candidates = belowOffset(returned.candidates, Math.min(freshFrom, end));
+  if (candidates.length > 0) return { ...returned, candidates };
+  return freshSource(view, Math.min(firstOf(returned.candidates) ?? end, end));
+}
+
+export function freshSource(view: GroupView, end: number = view.next): Source | undefined {
+  const [run] = belowOffset(unscannedRuns(view), end);
   return run && { kind: 'fresh', from: run.first, end: offset(endOf(run)) };
 }
 
@@ -124,14 +140,16 @@ export function freshSource(view: GroupView): Source | undefined {
 function dueMessages(view: GroupView, max: number): OffsetRuns {
   if (view.settings.queue) return unionOf(nextFromRows(view, max));
   const due = idleRows(view, max).filter(({ row }) => row.dueMs <= view.nowMs);
-  return runsOfRows(due);
+  return belowOffset(runsOfRows(due), heldFrom(view));
 }
 
 /** Whether a key-ordered group has stopped taking fresh messages. A busy key's rows count as one message. */
 export function isAtDeferralLimit(view: GroupView): boolean {
   return (
     view.settings.ordering === 'key' &&
-    (countOfRows(idleRows(view, 1)) >= DEFERRED_MAX || runCountOf(view.rows) >= OPEN_RUNS_MAX)
+    (isAtHoldLimit(view) ||
+      countOfRows(idleRows(view, 1)) >= DEFERRED_MAX ||
+      runCountOf(view.rows) >= OPEN_RUNS_MAX)
   );
 }
 
@@ -190,5 +208,6 @@ export function admitFresh(
 
 /** The messages whose keys decide a claim of up to `max` messages from rows. */
 export function openAndInFlight(view: GroupView, max: number): Pick<KeyOrderInput, 'out' | 'open'> {
-  return { out: inFlightRuns(view), open: runsOfRows(idleRows(view, max)) };
+  const open = unionOf(runsOfRows(idleRows(view, max)), heldRuns(view));
+  return { out: inFlightRuns(view), open };
 }

@@ -34,6 +34,7 @@ import {
 import {
   BACK_OFF_DEFAULT,
   type BackOff,
+  FAILURE_ACTIONS,
   GROUP_MODES,
   type GroupFilter,
   type GroupSettings,
@@ -79,6 +80,8 @@ const BACK_OFF_FIELDS = {
 /** The table layout that the field needs (PROTOCOL R27). */
 export const JITTER = { field: 'backoff.jitter', layout: LAYOUT_OF.jitter };
 
+const STREAM_ORDER = { field: 'ordering', layout: LAYOUT_OF.streamOrder };
+
 interface GroupField extends Field {
   /** The table layout that any value but the default needs (PROTOCOL R27). */
   readonly layout: number;
@@ -97,7 +100,14 @@ export const GROUP_FIELDS = {
     type: enumType(ORDERINGS),
     default: 'none',
     description:
-      'With `key`, a message waits until earlier messages with its key are acknowledged or dead, unless they are in the same batch.',
+      'With `key`, a message waits until earlier messages with its key are acknowledged or dead, unless they are in the same batch. With `stream`, it waits for all earlier messages of its stream or partition.',
+  },
+  on_failure: {
+    layout: LAYOUT_OF.holdOnFailure,
+    type: enumType(FAILURE_ACTIONS),
+    default: 'continue',
+    description:
+      'With `hold`, a dead message holds back its successors and retention until it is redriven and succeeds, or is discarded. Needs an `ordering`.',
   },
   fairness: { ...FAIRNESS_FIELDS.fairness, layout: LAYOUT_OF.fairness },
   max_in_flight_per_key: { ...FAIRNESS_FIELDS.max_in_flight_per_key, layout: LAYOUT_OF.fairness },
@@ -199,13 +209,15 @@ export function parseGroup(
 function settingsOf(fields: Fields, filterText: string | undefined): GroupSettings {
   const values = parseFields(GROUP_INPUT, withoutAliases(GROUP_ALIASES, fields));
   checkDeadLetterFields(values);
+  checkHold(values);
   checkFairness(values, {
-    'ordering: key': values.ordering === 'key',
+    [`ordering: ${values.ordering}`]: values.ordering !== 'none',
     'mode: single_active': values.mode === 'single_active',
   });
   return {
     mode: values.mode,
     ordering: values.ordering,
+    ...(values.on_failure === 'hold' && { onFailure: 'hold' }),
     ...fairnessOf(values),
     leaseMs: values.lease,
     maxInFlight: values.max_in_flight,
@@ -218,6 +230,20 @@ function settingsOf(fields: Fields, filterText: string | undefined): GroupSettin
     ...(values.inactive_after !== null && { inactiveAfterMs: values.inactive_after }),
     ...(values.retain_retries && { retainRetries: true }),
   };
+}
+
+function checkHold(values: ValuesOf<typeof GROUP_FIELDS>): void {
+  if (values.on_failure !== 'hold') return;
+  if (values.ordering === 'none')
+    throw invalidSetting(
+      'on_failure',
+      'cannot be hold without an ordering, which decides the messages that wait; set ordering to key or stream',
+    );
+  if (deadLetterTarget(values).deadLetter)
+    throw invalidSetting(
+      'on_failure',
+      'cannot be hold with a dead-letter queue or exchange, which takes dead messages out of the group; remove one of them',
+    );
 }
 
 export function backOffOf({
@@ -247,6 +273,7 @@ export function groupFields(settings: GroupSettings) {
   return {
     mode: settings.mode,
     ordering: settings.ordering,
+    on_failure: settings.onFailure ?? ('continue' as const),
     fairness: settings.fairness ?? ('none' as const),
     max_in_flight_per_key: settings.maxInFlightPerKey ?? null,
     lease: formatDuration(settings.leaseMs),
@@ -289,6 +316,7 @@ export function newestGroupSetting(settings: GroupSettings): LayoutNeed | undefi
   const fields = groupFields(settings);
   const used = LATER_FIELDS.filter(({ field }) => !isDefault(fields, field));
   if (settings.backOff.jitter) used.push(JITTER);
+  if (settings.ordering === 'stream') used.push(STREAM_ORDER);
   return used.sort((a, b) => a.layout - b.layout).at(-1);
 }
 

@@ -90,9 +90,11 @@ export function planDrops(view: GroupView): DropPlan | undefined {
     return withDrop(view, { rows: planMoves(some, [{ runs }], view.state.epoch) }, { runs });
   });
   const before = (change.rows ?? []).flatMap((one) => one.before ?? []);
+  const isAwaited = ({ state }: DeliveryRow): boolean =>
+    state !== 'dead' || view.settings.onFailure === 'hold';
   return {
     change: withParkedCounts(view, change),
-    ...gapOf(view, removed(before.filter(({ state }) => state !== 'dead'))),
+    ...gapOf(view, removed(before.filter(isAwaited))),
   };
 }
 

@@ -35,7 +35,7 @@ const MERGED_BYTES_MAX = 24_576;
 const MERGED_PARTS_MAX = 64;
 
 /**
- * Parks the ready rows that a nack or redrive creates for `moved`, once the group has many. Key ordering needs every
+ * Parks the ready rows that a nack or redrive creates for `moved`, once the group has many. An ordering needs every
  * waiting message, so it never parks.
  */
 export function parkNewRows(
@@ -44,7 +44,7 @@ export function parkNewRows(
   moved: OffsetRuns,
 ): readonly RowChange[] {
   if (
-    settings.ordering === 'key' ||
+    settings.ordering !== 'none' ||
     (totals.openRows < OPEN_ROWS_MAX && parkedOutsideLines(totals) === 0)
   )
     return rows;
@@ -74,7 +74,7 @@ export function planRowPreparation(
     idleRows(view, 0).filter(({ row }) => row.state === 'ready'),
     ({ row }) => (isDue(row, view) ? 'due' : 'later'),
   );
-  const isOrdered = view.settings.ordering === 'key';
+  const isOrdered = view.settings.ordering !== 'none';
   if (isOrdered && head.length > 0) return replaceRows(view, head, head.map(asOpenRow));
   // Expired leases and earlier releases create open rows without parking them.
   const surplus = isOrdered

@@ -34,6 +34,7 @@ import {
   type Source,
   unloadedLanes,
 } from './group-view.ts';
+import { isHolding } from './held-messages.ts';
 import {
   type Demand,
   freshSource,
@@ -71,6 +72,8 @@ export interface Receiver extends LaneRequest {
   readonly isAssigned?: boolean;
   /** The member stands for many processes, so an isolated message need not be its only one. */
   readonly isGateway?: boolean | undefined;
+  /** The member stops at a failure, so it can have a batch under stream order. */
+  readonly keepsOrder?: boolean | undefined;
   /** Set for a push runner. */
   readonly push?: Picker;
 }
@@ -126,7 +129,7 @@ export function planReceive(
   if (preparation !== undefined) return preparation;
   const member = memberOf(target, receiver);
   if (member === undefined) return { kind: 'full', limit: 'members', againMs: nextMs(view) };
-  // After a change to key ordering, turns or single_active, the claims in lanes must end first.
+  // After a change to an ordering, turns or single_active, the claims in lanes must end first.
   if (view.state.lanes && !toleratesLanes(view)) return idleStep(view, receiver);
   const activation = planActivation(view, receiver, member);
   if (activation !== undefined) return activation;
@@ -171,7 +174,8 @@ function planPreparation(view: GroupView, demand: Demand): ReceiveStep | undefin
   if (index !== undefined) return reviewStep(view, index);
   const change = planRows(view, demand);
   if (change !== undefined) return { kind: 'maintenance', change };
-  return view.parked === 'stale' ? { kind: 'reload' } : undefined;
+  const isStale = view.parked === 'stale' || (isHolding(view) && view.held === undefined);
+  return isStale ? { kind: 'reload' } : undefined;
 }
 
 /** Brings the messages that the claim may take into open rows. */
@@ -341,7 +345,8 @@ export function allowanceOf(
   held: readonly Claim[],
 ): Allowance {
   const room = view.settings.maxInFlight - countOfRows(held);
-  const max = Math.max(Math.min(receiver.max, room), 0);
+  const wanted = view.settings.ordering === 'stream' && !receiver.keepsOrder ? 1 : receiver.max;
+  const max = Math.max(Math.min(wanted, room), 0);
   if (receiver.isGateway) return { max };
   return holdsIsolated(view, held) ? { max: 0 } : { max, sharing: planSharing(view, held) };
 }
@@ -358,7 +363,8 @@ function takeMessages(view: GroupView, { receiver, member, source }: Taking): Re
   );
   if (others.length < CLAIMS_MAX && (replaced !== undefined || !isFragmented(view, others)))
     return { kind: 'take', source, max, member };
-  const expired = isOffsetOrdered(view.settings) ? expiredClaims(view) : [];
+  const takesEarliest = isOffsetOrdered(view.settings) || view.settings.ordering === 'stream';
+  const expired = takesEarliest ? expiredClaims(view) : [];
   if (expired.length === 0) return { kind: 'full', limit: 'claims', againMs: nextMs(view) };
   return { kind: 'maintenance', change: planWhatFits(expired, (some) => expireClaims(view, some)) };
 }

@@ -14,7 +14,7 @@ import {
   SETTLED_MAX,
 } from './group-state.ts';
 import { type GroupView, inLane, laneView } from './group-view.ts';
-import { type KeyOf, successorsInKey } from './key-order.ts';
+import { type KeyOf, STREAM_KEY, successorsInKey } from './key-order.ts';
 import {
   belowOffset,
   hasOffset,
@@ -137,8 +137,9 @@ function changeOf(
   { claim, selected }: { readonly claim: Claim; readonly selected: OffsetRuns },
 ): GroupChange {
   const unselected = without(claim.runs, selected);
-  const isOrdered = rejection !== undefined && keyOf !== undefined;
-  const back = isOrdered ? successorsInKey(unselected, selected, keyOf) : NO_OFFSETS;
+  const orderKeyOf = settings.ordering === 'stream' ? () => STREAM_KEY : keyOf;
+  const isOrdered = rejection !== undefined && orderKeyOf !== undefined;
+  const back = isOrdered ? successorsInKey(unselected, selected, orderKeyOf) : NO_OFFSETS;
   const context = { policy: settings, nowMs, expiries: claim.expiries, seed: hash };
   const moves: RowMove[] = [
     {

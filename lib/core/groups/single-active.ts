@@ -29,6 +29,7 @@ export function keepsPlace(row: DeliveryRow, settings: GroupSettings): boolean {
 }
 
 export function isDue(row: DeliveryRow, { settings, nowMs }: GroupView): boolean {
+  if (settings.ordering === 'stream' && row.state === 'deferred') return true;
   return row.dueMs <= nowMs || keepsPlace(row, settings);
 }
 

@@ -3,7 +3,8 @@
 import { BAD_GATEWAY, isIsolated } from '../groups/crashes.ts';
 import { type DeliveryHistory, FRESH, REASONS } from '../groups/delivery-row.ts';
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
-import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
+import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings, isSerial } from '../groups/group.ts';
+import { STREAM_KEY } from '../groups/key-order.ts';
 import { postponementMs, verdictOf } from './gateway-errors.ts';
 import { limitRejections, type Rejected } from './limit-rejections.ts';
 import {
@@ -88,6 +89,15 @@ export function planCall(before: PushStatus, call: EndedCall): CallPlan {
   return { ...plan, status: { ...plan.status, refused } };
 }
 
+/**
+ * Under stream order, how many calls of one message must declare `keepsOrder` before the next batch. A batch that got
+ * no such response is repeated one by one, which also finds the message that failed it (SPEC PU22).
+ */
+export function singleCallsAfter(before: number, { result, sent }: EndedCall): number {
+  if (result.kind === 'done' && result.keepsOrder) return Math.max(before - 1, 0);
+  return Math.max(before, result.kind === 'unavailable' && !mayBeCrash(result) ? 1 : sent.length);
+}
+
 /** The status shows the type of the first listed error. */
 function errorOf(result: CallResult): CallResult['error'] {
   const typed = result.kind === 'done' && result.failures.find(({ errorType }) => errorType);
@@ -155,7 +165,7 @@ function planTooLarge(status: PushStatus, call: EndedCall): CallPlan {
   };
 }
 
-/** With a single active consumer, released messages keep their place, and the whole target waits for them. */
+/** With a single active consumer or stream order, released messages keep their place, and the whole target waits for them. */
 function planHold(
   before: PushStatus,
   call: EndedCall,
@@ -196,7 +206,7 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
     });
     return { status: { ...status, streak }, settlements: forAll(call, { ...rejection, refusal }) };
   }
-  if (settings.mode === 'single_active') return planHold(status, call, { code, waitMs });
+  if (isSerial(settings)) return planHold(status, call, { code, waitMs });
   const next = afterRefusal(past, { atMs: nowMs, reason: code }, refusal);
   return {
     status,
@@ -299,7 +309,8 @@ function planSettlements(
   const acknowledged: number[] = [];
   const rejected: Rejected[] = [];
   for (const message of sent) {
-    const { offset, key } = message;
+    const { offset } = message;
+    const key = call.settings.ordering === 'stream' ? STREAM_KEY : message.key;
     // The nack of an earlier message returns the rest of its key (SPEC S13).
     if (key !== undefined && failedKeys.has(key)) continue;
     const failure = failures.get(offset);

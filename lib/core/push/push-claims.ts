@@ -8,7 +8,7 @@ import {
   type DeliveryRow,
   runsOfRows,
 } from '../groups/delivery-row.ts';
-import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
+import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings, isSerial } from '../groups/group.ts';
 import { type Claim, expiriesAfter, isExpired } from '../groups/group-state.ts';
 import {
   expiredClaims,
@@ -89,7 +89,7 @@ export function callSizeOf({ maxAttempts }: GroupSettings, batchSize: number): n
 
 /** How many calls with new messages can share a claim. */
 export function callsPerClaim(settings: GroupSettings, batchSize: number): number {
-  if (settings.mode !== 'shared') return 1;
+  if (isSerial(settings)) return 1;
   const messages = Math.min(SHARED_MESSAGES_MAX, settings.maxInFlight / 4);
   return Math.max(Math.floor(messages / callSizeOf(settings, batchSize)), 1);
 }
@@ -101,7 +101,7 @@ export function callsAllowed(
   push: PushLimits,
 ): number {
   const open = held.filter((claim) => !isExpired(claim, nowMs));
-  if (settings.mode === 'single_active') return open.length === 0 ? 1 : 0;
+  if (isSerial(settings)) return open.length === 0 ? 1 : 0;
   if (open.every(({ request }) => request === push.request))
     return Math.min(push.calls, callsPerClaim(settings, push.batchSize));
   const size = callSizeOf(settings, push.batchSize);

@@ -2,6 +2,7 @@
 
 import { takesTurns } from '../fairness/group-lines.ts';
 import { asOpenRow, attemptOf, countOfRows, FRESH, runsOfRows } from '../groups/delivery-row.ts';
+import { isSerial } from '../groups/group.ts';
 import { type GroupChange, planWhatFits, rowChanges } from '../groups/group-change.ts';
 import {
   expiredClaims,
@@ -111,7 +112,7 @@ function chosenOr(
 /** Undefined for the messages that are next in line. Key order allows skipping only those that were scanned. */
 function chosenSource(view: GroupView, claim: Claiming): ReturnType<typeof planChoice> {
   const { choice } = claim.push;
-  if (choice === undefined || view.settings.mode === 'single_active') return undefined;
+  if (choice === undefined || isSerial(view.settings)) return undefined;
   const expired = expiredClaims(view);
   if (expired.length > 0) {
     const change = planWhatFits(expired, (some) => expireClaims(view, some));

@@ -62,6 +62,8 @@ export type CallResult = {
       readonly kind: 'done';
       readonly failures: readonly ItemFailure[];
       readonly isNonstandard?: true;
+      /** The handler declares that it stops at a failure (SPEC S24). */
+      readonly keepsOrder?: true;
     }
   /** Every message failed. */
   | { readonly kind: 'failed'; readonly code: string }

@@ -198,6 +198,9 @@ export class GroupTable {
   }
 }
 
+/** Selects the groups for which `retainsRetries` holds, so that a commit decodes no others. */
+const RETAINS_RETRIES = `settings ->> 'retain_retries' OR settings ->> 'ordering' = 'stream' OR settings ->> 'on_failure' = 'hold'`;
+
 /** Finds the groups that hold back a stream's retention. */
 export class GroupHolders {
   readonly #all: StatementSync;
@@ -208,7 +211,7 @@ export class GroupHolders {
       `SELECT no, name, committed, used_ms, iif(push IS NULL, inactive_after_ms, NULL) AS inactive_after_ms,
        iif(retains, settings, NULL) AS settings, push IS NOT NULL AS has_target,
        iif(retains OR committed < :first, state, NULL) AS state
-       FROM (SELECT *, iif(json_valid(settings), settings ->> 'retain_retries', 1) OR push IS NOT NULL OR instr(state, '${RETURNED_KEY}') AS retains
+       FROM (SELECT *, iif(json_valid(settings), ${RETAINS_RETRIES}, 1) OR push IS NOT NULL OR instr(state, '${RETURNED_KEY}') AS retains
        FROM consumer_group WHERE stream = :no)
        WHERE retains OR committed < :end ORDER BY name`,
     );
@@ -243,18 +246,14 @@ export class GroupHolders {
 
   #floorOf(group: Row, first: Offset): number {
     const state = decodeState(textOf(group, 'state'));
-    const classes = isNull(group, 'settings')
-      ? []
-      : holdingClasses(
-          decodeSettings(textOf(group, 'settings')),
-          state,
-          integerOf(group, 'has_target') === 1,
-        );
+    if (isNull(group, 'settings')) return retentionFloorOf(state, first);
+    const settings = decodeSettings(textOf(group, 'settings'));
+    const classes = holdingClasses(settings, state, integerOf(group, 'has_target') === 1);
     const lowest = classes.flatMap(({ kind, end }) => {
       const holding = this.#rows
         .iterate(integerOf(group, 'no'), kind, first)
         .map((row) => decodeRow(textOf(row, 'content')))
-        .find((row) => holdsRetention(row, first));
+        .find((row) => holdsRetention(row, first, settings));
       const held = holding ? Math.max(rowOffset(holding), first) : end;
       return held < end ? held : [];
     });

@@ -23,10 +23,11 @@ type SelectionBody = Pick<
 type RejectionBody = z.output<ReturnType<typeof rejectClaimSchema>>;
 
 export function receiveOf(written: ReceiveBody) {
-  const { member, max, wait, lease, request_id, settle } = written;
+  const { member, max, wait, lease, request_id, settle, keeps_order } = written;
   return {
     ...(member !== undefined && { member: validName(parseMemberName(member), 'member') }),
     max: max ?? receiveDefaults.max,
+    ...(keeps_order && { keepsOrder: true }),
     waitMs: waitMs(wait),
     ...(lease !== undefined && { leaseMs: leaseMs(lease) }),
     ...(request_id !== undefined && { requestId: request_id }),

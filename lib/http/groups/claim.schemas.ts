@@ -158,6 +158,11 @@ export const receiveSchema = lazy(() =>
         .max(RECEIVE_MAX)
         .optional()
         .meta({ description: 'Maximum number of messages.', default: RECEIVE_DEFAULT }),
+      keeps_order: z.boolean().optional().meta({
+        description:
+          'States that the worker handles a batch in order and stops at its first failure. Without it, a group with `ordering: stream` delivers one message at a time.',
+        default: false,
+      }),
       wait: waitField(),
       lease: durationField(LEASE_BOUNDS)
         .optional()
@@ -213,6 +218,10 @@ export const received = lazy(() =>
         'Lease expiry, after which unsettled messages are redelivered',
       ).nullable(),
       member: z.string(),
+      ordering: z
+        .enum(['key', 'stream'])
+        .optional()
+        .describe('The order that the batch must keep, if any.'),
       messages: z.array(delivered()),
       gap: gap().optional(),
       clamped: z
@@ -278,7 +287,10 @@ export const redriveSchema = lazy(() =>
 );
 
 export const redriven = lazy(() =>
-  z.object({ redriven: z.int().min(0).describe('Number of messages made ready.') }),
+  z.object({
+    warnings: warningList(),
+    redriven: z.int().min(0).describe('Number of messages made ready.'),
+  }),
 );
 
 export const discarded = lazy(() =>

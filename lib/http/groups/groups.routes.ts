@@ -4,6 +4,7 @@ import type * as z from 'zod';
 import type { Principal } from '../../core/access/permission.ts';
 import { groupSources } from '../../core/dead-letters/dead-end-sources.ts';
 import { retryWindowMs } from '../../core/groups/group.ts';
+import { retainsRetries } from '../../core/groups/retry-hold.ts';
 import { formatDuration } from '../../core/log/duration.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
@@ -16,6 +17,7 @@ import type {
   GroupDeclaration,
   GroupStart,
 } from '../../services/groups/declare-group.ts';
+import type { Redriven } from '../../services/groups/redrive-group.ts';
 import type { LogError } from '../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
 import { isObject } from '../body/json-body.ts';
@@ -50,11 +52,7 @@ export interface DeliveryTarget<Reference, Redrive, Query extends z.ZodObject>
   extends Target<Reference, 'seek' | 'redrive' | 'discard' | 'errors' | 'deliveries' | 'members'> {
   readonly seek: JsonAction<Reference, GroupStart>;
   readonly redriveBody: BodyDefinition<Redrive>;
-  readonly redrive: Action<
-    Reference,
-    Redrive & { readonly discards: boolean },
-    { readonly count: number }
-  >;
+  readonly redrive: Action<Reference, Redrive & { readonly discards: boolean }, Redriven>;
   readonly deliveriesQuery: () => Query;
   readonly deliveries: JsonAction<Reference, z.output<Query> & { readonly principal: Principal }>;
   readonly countErrors: Action<Reference, void, ErrorCounts>;
@@ -148,6 +146,7 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
         const change = { principal, change: body };
         const entry = await target.change(components, target.reference(params), change);
         checkRetries(request.warnings, entry);
+        checkNewHold(request.warnings, entry);
         const sources = groupSources(entry.settings, target.streamOf?.(target.reference(params)));
         request.warnings.addDeadEnds(await checkRoutes(components, principal, sources));
         const value = await target.entry.run(components, target.reference(params), entry);
@@ -253,11 +252,11 @@ function deadMessageRoutes<Reference, Redrive, Query extends z.ZodObject>(
       permission: 'configure',
       body: target.redriveBody,
       response: json('The number of messages redriven.', redriven),
-      async handle({ components, params, body }) {
+      async handle({ components, params, body, request }) {
         const selection = { ...body, discards: false };
-        return {
-          redriven: (await target.redrive(components, target.reference(params), selection)).count,
-        };
+        const result = await target.redrive(components, target.reference(params), selection);
+        if (result.isOutOfOrder) request.warnings.addLateRedrive();
+        return { redriven: result.count };
       },
     }),
     defineRoute({
@@ -282,9 +281,18 @@ function deadMessageRoutes<Reference, Redrive, Query extends z.ZodObject>(
   ];
 }
 
+function checkNewHold(warnings: Warnings, { holdsEarlierDead }: DeclaredGroup): void {
+  if (!holdsEarlierDead) return;
+  warnings.add(
+    'earlier_dead_messages_hold',
+    'on_failure',
+    'the group already has dead messages, which now hold back delivery although later messages may have run; discard them, or seek to the first one to replay in order',
+  );
+}
+
 function checkRetries(warnings: Warnings, { settings, outlastsMs }: DeclaredGroup): void {
   if (outlastsMs === undefined) return;
-  const fix = settings.retainRetries
+  const fix = retainsRetries(settings)
     ? 'unset allow_drop_past_committed on the stream'
     : 'set retain_retries';
   warnings.add(

@@ -61,6 +61,7 @@ function render(
     deadline: delivered?.claim.deadlineMs ?? null,
     member,
     ...location,
+    ...(delivered?.ordering !== 'none' && { ordering: delivered?.ordering }),
   };
   writer.utf8(`${JSON.stringify(claimed).slice(0, -1)},"messages":[`);
   if (delivered !== undefined) writeBatch(writer, delivered, { base64, parsed, location, isQueue });

@@ -25,6 +25,14 @@ interface Report {
 }
 
 export function reportedResult(text: string, call: PushCall): CallResult {
+  const result = reportedFailures(text, call);
+  if (result.kind !== 'done' || call.ordering !== 'stream') return result;
+  const response = parseJson(text);
+  const keepsOrder = isFields(response) && fieldsOf(response)['keepsorder'] === true;
+  return keepsOrder ? { ...result, keepsOrder } : result;
+}
+
+function reportedFailures(text: string, call: PushCall): CallResult {
   // UTF-16 is not parsed, but its report must not be overlooked.
   const plain = text.replaceAll('\0', '');
   if (!MENTION.test(plain)) return DONE;

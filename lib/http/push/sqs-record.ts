@@ -72,11 +72,12 @@ export function sqsRecord(message: Message, call: CallSource, { region, nowMs }:
 }
 
 /** What a handler needs to schedule the messages of a call. */
-export function callTerms({ ordering, target }: CallSource): {
+export function callTerms({ ordering, isSingleActive, target }: CallSource): {
   readonly ordering: CallSource['ordering'];
+  readonly single_active?: true;
   readonly timeout_ms: number;
 } {
-  return { ordering, timeout_ms: target.timeoutMs };
+  return { ordering, ...(isSingleActive && { single_active: true }), timeout_ms: target.timeoutMs };
 }
 
 export function delaysOf({ offset }: Message, { again }: CallSource): number | undefined {

@@ -185,6 +185,7 @@ export const redriveRequest = lazy(() =>
 export const redriveResult = lazy(() =>
   z.object({
     redriven: count('Number of messages that this request moved.'),
+    warnings: warningList(),
     skipped: count('Selected messages that stay in the source.'),
     skips: z
       .array(

@@ -332,7 +332,7 @@ export const queueRoutes: readonly Route[] = [
     }),
     response: json('The progress of the redrive.', redriveResult),
     errors: [...errors, 'queue_full', 'setting_not_supported'],
-    async handle({ principal, components, params, body }) {
+    async handle({ principal, components, params, body, request }) {
       const { offsets, reason, to, cursor } = body;
       if (offsets !== undefined && reason !== undefined)
         throw invalid('reason', 'reason and offsets are mutually exclusive');
@@ -346,6 +346,7 @@ export const queueRoutes: readonly Route[] = [
         to: to === undefined ? undefined : validName(parseQueueName(to), 'to'),
         cursor: cursor === undefined ? undefined : parseCursor(cursor),
       });
+      if (result.isOutOfOrder) request.warnings.addLateRedrive();
       return serializeRedrive(result);
     },
   }),

@@ -119,6 +119,15 @@ export class Warnings {
     );
   }
 
+  /** For a redrive to an ordered group that went on without the messages (SPEC S25). */
+  addLateRedrive(): void {
+    this.add(
+      'redriven_out_of_order',
+      'ordering',
+      'later messages may already have run, so the redriven ones arrive out of order; seek the group to the first of them to replay in order, and set on_failure to hold to stop at a dead message',
+    );
+  }
+
   addDeadEnds(deadEnds: readonly DeadEndWarning[]): void {
     for (const { field, message } of deadEnds) this.add(DEAD_END_CODE, field, message);
   }

@@ -40,6 +40,7 @@ export interface Destination extends Omit<Copy, 'runs'> {
 
 /** Authorizes and looks up each destination of a request once. */
 export class RedriveDestinations {
+  hasOrderedGroup = false;
   readonly #components: Components;
   readonly #source: StreamName;
   readonly #routing: RedriveRouting;
@@ -85,7 +86,9 @@ export class RedriveDestinations {
       (await this.#components.superStreams.reserving(name)) !== undefined;
     if (!isInherited) authorize(principal, 'configure', name);
     const loaded = await readGroup(this.#components, { stream: name, group }).catch(ignoreGone);
-    return loaded ? { name, group, id: streamId(loaded.entry.groupId) } : 'destination_gone';
+    if (loaded === undefined) return 'destination_gone';
+    this.hasOrderedGroup ||= loaded.entry.settings.ordering !== 'none';
+    return { name, group, id: streamId(loaded.entry.groupId) };
   }
 
   /** For each message, why the destination cannot take it now, or undefined if it can. */

@@ -51,6 +51,8 @@ export interface RedriveResult {
   readonly skipped: readonly SkipReason[];
   /** The redrive cannot continue until a destination has room. */
   readonly isFull?: true;
+  /** Messages returned to an ordered group, which went on without them. */
+  readonly isOutOfOrder?: true;
   /** Absent once the redrive is complete. */
   readonly cursor?: RedriveCursor;
 }
@@ -78,13 +80,15 @@ export async function redriveQueue(
   const reached = new Set<StreamName>();
   try {
     const isResumed = request.cursor !== undefined;
-    return await takeSteps(components, name, {
+    const result = await takeSteps(components, name, {
       ...request,
       cursor,
       destinations,
       reached,
       isResumed,
     });
+    const isOutOfOrder = destinations.hasOrderedGroup && result.redriven > 0;
+    return isOutOfOrder ? { ...result, isOutOfOrder } : result;
   } finally {
     for (const queue of reached) await enforceQueue(components, queue).catch(leaveToSchedule);
   }
@@ -131,7 +135,7 @@ interface StepRequest extends RedriveRequest {
   readonly destinations: RedriveDestinations;
 }
 
-interface Step extends Required<Omit<RedriveResult, 'isFull'>> {
+interface Step extends Required<Omit<RedriveResult, 'isFull' | 'isOutOfOrder'>> {
   /** The outbox has a plan to forward. */
   readonly hasPlan: boolean;
   readonly isFull?: boolean;

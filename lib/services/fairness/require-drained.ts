@@ -9,7 +9,7 @@ export function requireDrainedLines(
 ): void {
   if (totals.inLines === 0 || (mode === 'shared' && ordering === 'none')) return;
   const modeField = queue ? 'single_active_consumer' : 'mode';
-  const field = ordering === 'key' ? 'ordering' : modeField;
+  const field = ordering === 'none' ? modeField : 'ordering';
   throw new LogError(
     `${field} cannot be changed while ${totals.inLines} messages wait for their key's turn; set fairness to none, and try again once they are delivered`,
     {

@@ -3,6 +3,7 @@ import { HIDDEN_NAME, hiddenSettings } from '../../core/access/hidden-names.ts';
 import type { Principal } from '../../core/access/permission.ts';
 import { type GroupSettings, groupId, retryWindowMs } from '../../core/groups/group.ts';
 import { GROUP_DEFAULTS, groupDifference, groupFields } from '../../core/groups/parse-group.ts';
+import { retainsRetries } from '../../core/groups/retry-hold.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
@@ -25,6 +26,8 @@ export type GroupStart = Pick<StartRequest, 'position' | 'from'>;
 export interface DeclaredGroup extends GroupEntry {
   /** The stream's `max_age`, if the group's back-off can outlast it and so lose retries (SPEC S19). */
   readonly outlastsMs?: number;
+  /** The change turned on `on_failure: hold` while messages were dead (SPEC S25). */
+  readonly holdsEarlierDead?: boolean;
 }
 
 export interface GroupDeclaration {
@@ -101,7 +104,7 @@ async function create(
 
 function declared(entry: GroupEntry, stream: StreamState): DeclaredGroup {
   const { max_age: ageMs, allow_drop_past_committed } = effectiveSettings(stream.settings);
-  const isHeld = entry.settings.retainRetries && !allow_drop_past_committed;
+  const isHeld = retainsRetries(entry.settings) && !allow_drop_past_committed;
   if (ageMs === null || isHeld || retryWindowMs(entry.settings) < ageMs) return entry;
   return { ...entry, outlastsMs: ageMs };
 }
@@ -131,7 +134,9 @@ export async function changeGroup(
       await killParkedOverLimit(components, reference);
     if (entry.push) await components.push.wake(entry.streamId).catch(afterWrite);
     if (settings.deadLetter) await scheduleCheck(components, reference);
-    return declared({ ...entry, settings, revision: entry.revision + 1 }, stream);
+    const changed = declared({ ...entry, settings, revision: entry.revision + 1 }, stream);
+    const startsHold = settings.onFailure === 'hold' && entry.settings.onFailure !== 'hold';
+    return { ...changed, holdsEarlierDead: startsHold && state.totals.dead > 0 };
   });
 }
 

@@ -134,11 +134,13 @@ export async function viewOf(
   loaded: LoadedGroup,
 ): Promise<GroupView> {
   const { rows, parked } = await openRows.withParked(loaded);
+  const held = await openRows.held(loaded);
   const obsolete = await openRows.obsolete(loaded, loaded.stream.first);
   return guardIncompleteClaims({
     ...viewWithoutRows({ clock }, loaded),
     rows,
     parked,
+    ...(held && { held }),
     ...(obsolete.length > 0 && { obsolete }),
   });
 }

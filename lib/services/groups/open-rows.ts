@@ -11,7 +11,8 @@ import type { GroupId } from '../../core/groups/group.ts';
 import type { GroupChange } from '../../core/groups/group-change.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
 import { parkedOutsideLines } from '../../core/groups/group-state.ts';
-import { openRowsAfter, touchesParked } from '../../core/groups/group-view.ts';
+import { openRowsAfter, touchesDead, touchesParked } from '../../core/groups/group-view.ts';
+import { HELD_MAX, isHolding } from '../../core/groups/held-messages.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import { RETRIES_FROM } from '../../core/queues/queue-state.ts';
 import type {
@@ -28,6 +29,7 @@ interface CachedRows extends Pick<GroupState, 'epoch' | 'rowsVersion'> {
   readonly rows: readonly DeliveryRow[];
   /** Loaded on demand. */
   parked?: readonly DeliveryRow[] | undefined;
+  readonly held?: readonly DeliveryRow[] | undefined;
 }
 
 /** Total across groups. A group that exceeds it is not cached. */
@@ -38,7 +40,7 @@ export class OpenRows {
   readonly #groups: Groups;
   readonly #cached = new LRUCache<GroupId, CachedRows>({
     maxSize: CACHED_ROWS_MAX,
-    sizeCalculation: ({ rows }) => rows.length + 1,
+    sizeCalculation: ({ rows, held = [] }) => rows.length + held.length + 1,
   });
   /** The first retained offset for which a group was last found to have no obsolete rows. */
   readonly #clean = new LRUCache<GroupId, number>({
@@ -76,6 +78,17 @@ export class OpenRows {
     if (cached === undefined) return await firstParked(this.#groups, { entry, state });
     cached.parked ??= await firstParked(this.#groups, { entry, state });
     return cached.parked;
+  }
+
+  /** The lowest dead rows, if the group is holding. Call after {@link of}. */
+  async held({ entry, state }: StoredGroup): Promise<readonly DeliveryRow[] | undefined> {
+    if (!isHolding({ settings: entry.settings, state })) return undefined;
+    const known = this.#current({ entry, state })?.held;
+    if (known) return known;
+    const held = await this.#groups.rows(entry, { kind: 'dead', from: 0, limit: HELD_MAX });
+    const cached = this.#current({ entry, state });
+    if (cached) this.#cached.set(entry.groupId, { ...cached, held });
+    return held;
   }
 
   /** {@link of} and {@link parked}. Every ack changes a priority queue's rows, so its claims race with these reads. */
@@ -121,6 +134,7 @@ export class OpenRows {
       rowsVersion,
       rows: openRowsAfter(cached.rows, rows),
       parked: touchesParked(rows) ? undefined : cached.parked,
+      held: touchesDead(rows) ? undefined : cached.held,
     });
     return outcome;
   }

@@ -20,12 +20,18 @@ import { maintainRows } from './maintain-rows.ts';
 import { allRows } from './open-rows.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
 
-/** Returns the number of affected messages. A failure may leave some of them changed. */
+export interface Redriven {
+  readonly count: number;
+  /** Their successors may have been delivered before them. */
+  readonly isOutOfOrder: boolean;
+}
+
+/** A failure may leave some of the messages changed. */
 export async function redriveGroup(
   components: Components,
   reference: GroupReference,
   selection: RedriveSelection,
-): Promise<{ readonly count: number }> {
+): Promise<Redriven> {
   // Kept across attempts, so that a message that dies again is not redriven twice.
   const done: OffsetRuns[] = [];
   const counter = components.metrics[selection.discards ? 'discardedDead' : 'redrivenMessages'];
@@ -53,6 +59,8 @@ export async function redriveGroup(
       done.push(runs);
       counter.add(countOf(runs));
     }
-    return { count: countOf(done.flat()) };
+    const { ordering, onFailure } = loaded.entry.settings;
+    const count = countOf(done.flat());
+    return { count, isOutOfOrder: count > 0 && ordering !== 'none' && onFailure !== 'hold' };
   }).catch((error: unknown) => (done.length > 0 ? afterWrite(error) : Promise.reject(error)));
 }

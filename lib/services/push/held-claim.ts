@@ -35,6 +35,7 @@ export interface Source extends Pick<StoredTarget, 'entry'> {
 export interface ClaimOrder {
   readonly limits: PushLimits;
   readonly isProbe: boolean;
+  readonly keepsOrder: boolean;
 }
 
 export interface Call {
@@ -50,11 +51,17 @@ export function leaseMsOf({ timeoutMs }: PushTarget): number {
 export async function receiveForPush(
   components: Components,
   { reference, entry }: Source,
-  { limits, isProbe, finished }: ClaimOrder & { readonly finished: HeldClaim | undefined },
+  {
+    limits,
+    isProbe,
+    keepsOrder,
+    finished,
+  }: ClaimOrder & { readonly finished: HeldClaim | undefined },
 ): Promise<Received> {
   const request = {
     member: PUSH_MEMBER,
     max: isProbe && limits.choice ? 1 : limits.batchSize,
+    keepsOrder,
     bytesMax: CLAIM_BYTES_MAX,
     waitMs: 0,
     leaseMs: leaseMsOf(entry.push),
@@ -104,6 +111,7 @@ export class HeldClaim {
       stream: reference.stream,
       ...(reference.group !== QUEUE_GROUP && { group: reference.group }),
       ordering: receipt.settings.ordering,
+      isSingleActive: receipt.settings.mode === 'single_active',
       idPrefix: idPrefixOf(entry.groupId, receipt.epoch),
       chunks,
       again: delivered.again,

@@ -26,7 +26,7 @@ export interface CallEvents {
 export const CLAIM_LEAD_MS = 100;
 /** How long an ack waits for a claim to share its write. */
 export const ACK_DELAY_MS = 200;
-/** Under key order or a limit per key, the next messages of its keys wait too. */
+/** Under an ordering or a limit per key, the next messages of its keys wait too. */
 const KEYED_ACK_DELAY_MS = 20;
 /** A call that has not begun by then is returned, so that every call has its full timeout within the lease. */
 const UNSENT_MS_MAX = 1_000;
@@ -95,7 +95,7 @@ export class TargetCalls {
 
   add({ calls, claimed }: HeldClaim): void {
     const { ordering, maxInFlightPerKey } = claimed.receipt.settings;
-    const isKeyed = ordering === 'key' || maxInFlightPerKey !== undefined;
+    const isKeyed = ordering !== 'none' || maxInFlightPerKey !== undefined;
     this.#ackDelayMs = isKeyed ? KEYED_ACK_DELAY_MS : ACK_DELAY_MS;
     const claimedMs = this.#dependencies.components.clock.nowMs();
     for (const call of calls) this.#unsent.push({ call, claimedMs });
@@ -252,12 +252,13 @@ export class TargetCalls {
     if (leftMs > 0) await components.clock.wait(leftMs, abandon);
   }
 
-  /** An ack can wait unless other messages wait for it. */
+  /** An ack can wait unless other messages wait for it. Under stream order, the next claim writes it. */
   async #conclude(claim: HeldClaim, settlements: readonly PushSettlement[]): Promise<void> {
     const { receipt, limits } = claim.claimed;
     const [first] = settlements;
-    const canWait = !this.#isStopped && callsPerClaim(receipt.settings, limits.batchSize) > 1;
-    if (!canWait || first === undefined || first.rejection)
+    const { settings } = receipt;
+    const canWait = settings.ordering === 'stream' || callsPerClaim(settings, limits.batchSize) > 1;
+    if (this.#isStopped || !canWait || first === undefined || first.rejection)
       return await this.#settle(claim, settlements);
     claim.acknowledged.push(...first.offsets);
     this.#owing.add(claim);

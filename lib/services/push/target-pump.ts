@@ -204,6 +204,7 @@ export class TargetPump {
     const { slots, open, unsent, spacingMs: spacing, lastCallMs } = this.#calls;
     const room = roomFor(this.#load, this.#dependencies.held);
     if (this.#receiving >= this.#receivesMax || this.#hasProbe || room <= 0) return 0;
+    if (this.#receipt?.settings.ordering === 'stream' && this.#load.calls > 0) return 0;
     const waiting = unsent + this.#ordered;
     const free = slots - open - waiting;
     if (this.#isPaced || choiceOf(status, nowMs) || this.#callsPerClaim === 1) {
@@ -230,7 +231,7 @@ export class TargetPump {
       position,
       horizon: this.#isPaced ? undefined : this.#unfilled.take(calls, nowMs),
     };
-    return { limits, isProbe: isProbing(status) };
+    return { limits, isProbe: isProbing(status), keepsOrder: this.#state.keepsOrder };
   }
 
   async #receive(order: ClaimOrder): Promise<void> {
@@ -317,6 +318,8 @@ export class TargetPump {
       this.#windowEndMs ?? (isUncertain ? nowMs + CLAIM_RECHECK_MS : NEVER_MS),
     );
     this.#promptMs = isUncertain || this.#state.status.outage ? 0 : push.promptMs;
+    // A redrive starts the runner by itself. Only a trim of the dead message relies on the recheck.
+    if (push.idle === 'held') this.#promptMs = NEVER_MS;
     if (limits.choice === 'untried') this.#againMs = this.#state.status.outage?.retryAtMs ?? nowMs;
     if (push.idle !== 'finished') return;
     this.#againMs = NEVER_MS;

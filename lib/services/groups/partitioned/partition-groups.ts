@@ -143,10 +143,10 @@ export async function changeSuperGroup(
     if (state.totals.inLines > 0) requireDrainedLines(state, request.change(entry.settings));
   });
   const entry = await changeGroup(components, first.reference, { ...request, superStream });
-  await inWaves(all.slice(1), (one) =>
+  const others = await inWaves(all.slice(1), (one) =>
     changeGroup(components, one.reference, { principal: ANYONE, change: () => entry.settings }),
   ).catch(afterWrite);
-  return entry;
+  return { ...entry, holdsEarlierDead: [entry, ...others].some((one) => one.holdsEarlierDead) };
 }
 
 /** Returns false if no partition had the group. */

@@ -5,7 +5,7 @@ import type { StartRequest } from '../../read/locate-start.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { afterWrite } from '../../shared/log-error.ts';
 import { type LeaveRequest, leaveGroup } from '../leave-group.ts';
-import { redriveGroup } from '../redrive-group.ts';
+import { type Redriven, redriveGroup } from '../redrive-group.ts';
 import { type SeekResult, seekGroup } from '../seek-group.ts';
 import {
   loadFirstGroup,
@@ -35,12 +35,15 @@ export async function redriveSuperGroup(
   components: Components,
   reference: SuperGroupReference,
   selection: Omit<RedriveSelection, 'runs'>,
-): Promise<{ readonly count: number }> {
+): Promise<Redriven> {
   const { all } = await requireWholeGroup(components, reference);
   const counts = await inWaves(all, (one) =>
     redriveGroup(components, one.reference, selection),
   ).catch(afterWrite);
-  return { count: counts.reduce((sum, { count }) => sum + count, 0) };
+  return {
+    count: counts.reduce((sum, { count }) => sum + count, 0),
+    isOutOfOrder: counts.some(({ isOutOfOrder }) => isOutOfOrder),
+  };
 }
 
 /** Returns false if the member is not registered in any partition. */

@@ -8,6 +8,7 @@ import type { GroupChange } from '../../../core/groups/group-change.ts';
 import { fitsOneWrite } from '../../../core/groups/group-change.ts';
 import type { GroupState } from '../../../core/groups/group-state.ts';
 import { type GroupView, viewAfter } from '../../../core/groups/group-view.ts';
+import { isHolding } from '../../../core/groups/held-messages.ts';
 import { joinAll, joinChanges } from '../../../core/groups/join-changes.ts';
 import type { ReceiveStep } from '../../../core/groups/plan-receive.ts';
 import { LogError } from '../../shared/log-error.ts';
@@ -247,12 +248,14 @@ export class ReceiveBatcher {
 
 /**
  * A single active member must not overtake a message that was returned after the snapshot was read (SPEC S16). A nack
- * leaves the version alone, so a claim also requires that no row has changed.
+ * leaves the version alone, so a claim also requires that no row has changed. So does the claim of a group that is
+ * holding, whose reads of open and dead rows can both miss a message that is being redriven (SPEC S25).
  */
 function keepingOrder({ settings, state }: GroupView, change: GroupChange): GroupChange {
   const { structure, claims = [] } = change;
   const isClaiming = claims.some(({ before }) => before === undefined);
-  if (settings.mode !== 'single_active' || !isClaiming || !structure) return change;
+  const reliesOnRows = settings.mode === 'single_active' || isHolding({ settings, state });
+  if (!reliesOnRows || !isClaiming || !structure) return change;
   return { ...change, structure: { ...structure, rowsVersion: state.rowsVersion } };
 }
 

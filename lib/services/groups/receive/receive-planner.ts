@@ -27,7 +27,6 @@ import {
 } from '../../../core/groups/plan-receive.ts';
 import { shortHash } from '../../../core/groups/short-hash.ts';
 import type { Gap } from '../../../core/log/position.ts';
-import { isFinished } from '../../../core/push/push-claims.ts';
 import { pushPicker } from '../../../core/push/push-picker.ts';
 import {
   type Horizon,
@@ -54,7 +53,7 @@ import {
 import { readClaimed } from './read-claimed.ts';
 import type { GroupSnapshot, Planned, Planner, Written } from './receive-batcher.ts';
 import type { Received, ReceiveRequest } from './receive-request.ts';
-import { memberRequired, pushReceiptOf, requireReceiver } from './receive-request.ts';
+import { idleReasonOf, memberRequired, pushReceiptOf, requireReceiver } from './receive-request.ts';
 import { type DeliveredMessages, replayClaim, takeMessages } from './take-messages.ts';
 
 const NO_REDELIVERIES: DeliveredMessages['again'] = new Map();
@@ -266,6 +265,7 @@ export class ReceivePlanner implements Planner<Outcome> {
       max,
       leaseMs,
       isContended: this.isContended,
+      keepsOrder: this.#request.keepsOrder,
       isGateway: this.#request.isGateway,
       // The members of a super stream are registered with the default size.
       rootSize: partition ? undefined : this.#components.groups.rootSize,
@@ -464,16 +464,16 @@ export class ReceivePlanner implements Planner<Outcome> {
     return {
       ...delivered,
       chunks: withDeliveryCounts(settings, delivered),
+      ordering: settings.ordering,
       token: formatToken({ groupId, n: delivered.claim.n }),
     };
   }
 
   /** The result of a receive that found nothing to claim. */
-  empty({ view, againMs, isFilling }: Extract<Outcome, { readonly kind: 'nothing' }>): Received {
+  empty({ view, ...step }: Extract<Outcome, { readonly kind: 'nothing' }>): Received {
     const { push, ...received } = this.received(view);
-    if (push === undefined) return { ...received, againMs };
-    const waiting = isFinished(view) ? 'finished' : 'waiting';
-    return { ...received, againMs, push: { ...push, idle: isFilling ? 'filling' : waiting } };
+    const receipt = push && { push: { ...push, idle: idleReasonOf(view, step) } };
+    return { ...received, againMs: step.againMs, ...receipt };
   }
 
   received(view: GroupView, delivered?: Received['delivered']): Received {

@@ -1,9 +1,10 @@
 /** The request, result and errors of a receive (SPEC S2, S16). */
 
 import type { DeliveryHistory } from '../../../core/groups/delivery-row.ts';
-import type { GroupSettings, MemberName } from '../../../core/groups/group.ts';
+import type { GroupSettings, MemberName, Ordering } from '../../../core/groups/group.ts';
 import type { Claim } from '../../../core/groups/group-state.ts';
 import type { GroupView } from '../../../core/groups/group-view.ts';
+import { isHolding } from '../../../core/groups/held-messages.ts';
 import { hasOffset } from '../../../core/groups/offset-runs.ts';
 import type { ReceiveStep } from '../../../core/groups/plan-receive.ts';
 import type { Offset } from '../../../core/log/ids.ts';
@@ -11,6 +12,7 @@ import type { Gap } from '../../../core/log/position.ts';
 import {
   drainedTo,
   horizonOf,
+  isFinished,
   type PushLimits,
   promptMsOf,
 } from '../../../core/push/push-claims.ts';
@@ -26,6 +28,8 @@ export interface ReceiveRequest extends GroupReference {
   /** All requests without a name count as one member. Required in `single_active` mode. */
   readonly member?: MemberName;
   readonly max: number;
+  /** The member stops at a failure, so it can have a batch under stream order (SPEC S24). */
+  readonly keepsOrder?: boolean | undefined;
   readonly bytesMax: number;
   /** The receiver cannot take a body over 1 MiB, which only a queue can have. */
   readonly skipsLarge?: boolean;
@@ -54,7 +58,7 @@ export interface ReceiveRequest extends GroupReference {
 
 export interface Received {
   /** Absent if no messages were claimed. */
-  readonly delivered?: DeliveredMessages & { readonly token: string };
+  readonly delivered?: DeliveredMessages & { readonly token: string; readonly ordering: Ordering };
   readonly member: MemberName;
   readonly committed: Offset;
   readonly gap?: Gap;
@@ -71,8 +75,8 @@ export interface Received {
 export interface PushReceipt {
   readonly epoch: number;
   readonly settings: GroupSettings;
-  /** Why nothing was delivered: no message is unfinished, a batch is not full yet, or messages must wait. */
-  readonly idle?: 'finished' | 'filling' | 'waiting';
+  /** Why nothing was delivered: no message is unfinished, a batch is not full yet, or messages must wait, perhaps only for dead ones. */
+  readonly idle?: 'finished' | 'filling' | 'waiting' | 'held';
   readonly hasClaims: boolean;
   /** In a priority queue with retries: the claim considered the messages below this offset. */
   readonly horizon: Offset | undefined;
@@ -98,6 +102,18 @@ export function pushReceiptOf(view: GroupView, claim: Claim | undefined): PushRe
     drainedTo: drainedTo(view),
     past: claim?.ofRows ? rows.find(({ runs }) => hasOffset(runs, claim.first)) : undefined,
   };
+}
+
+export function idleReasonOf(
+  view: GroupView,
+  {
+    againMs,
+    isFilling,
+  }: Pick<Extract<ReceiveStep, { readonly kind: 'nothing' }>, 'againMs' | 'isFilling'>,
+): NonNullable<PushReceipt['idle']> {
+  if (isFilling) return 'filling';
+  if (isFinished(view)) return 'finished';
+  return isHolding(view) && againMs === undefined ? 'held' : 'waiting';
 }
 
 /** Only the runner receives from a group with a target (SPEC PU2). */
