@@ -9,6 +9,7 @@ import type {
   QueueInfo,
   StreamInfo,
 } from '../client/connect.ts';
+import { warningsOf } from '../client/options.ts';
 import { duration, plural } from './units.ts';
 
 export interface Vitals {
@@ -127,7 +128,7 @@ export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Fin
   const oldest = Math.min(
     ...(group.partitions ?? [group]).map((one) => one.oldest?.timestamp ?? now),
   );
-  return diagnose({
+  const progress = diagnose({
     dead,
     unfinished: lag.messages + ready,
     members: members.length + inflight,
@@ -137,6 +138,22 @@ export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Fin
     isAtKeyLimit: (group.partitions ?? [group]).some((one) => one.waiting_keys_full),
     isOrdered: group.settings['ordering'] === 'key',
     push,
+  });
+  return [...progress, ...diagnoseFilter(group)];
+}
+
+const FILTER_PROBLEMS: ReadonlyMap<string, string> = new Map([
+  ['filter_never_matches', 'a filter condition never matches'],
+  ['filter_nesting_ignored', 'filter ignores nesting'],
+  ['filter_needs_upgrade', 'filter needs varve upgrade'],
+]);
+
+/** A group that passes over the wanted messages has no backlog to show for it (SPEC F12). */
+function diagnoseFilter(group: GroupInfo): Finding[] {
+  return warningsOf(group).flatMap(({ code, field, message }) => {
+    const text = FILTER_PROBLEMS.get(code);
+    const advice = message.slice(message.indexOf(field));
+    return text === undefined ? [] : [{ tone: 'warn', text, advice }];
   });
 }
 

@@ -10,7 +10,6 @@ import {
   commandGroup,
   countedListCommand,
   deleteCommand,
-  filter,
   integer,
   position,
   withDeadLetters,
@@ -21,6 +20,7 @@ import {
 } from '../shared/arguments.ts';
 import { settingsWithBackoff, withBackoff } from '../shared/backoff.ts';
 import type { Context } from '../shared/context.ts';
+import { withFilter } from '../shared/filter-flags.ts';
 import { bodyPreview } from './read.ts';
 import { receive, withReceive } from './receive.ts';
 
@@ -218,7 +218,7 @@ export async function explainEmptySelection(
 
 function withSettings(command: Command): Command {
   return withSet(
-    withBackoff(withFairness(withDeadLetters(command)))
+    withFilter(withBackoff(withFairness(withDeadLetters(command))))
       .option('--mode <mode>', 'shared or single_active')
       .option('--ordering <kind>', 'none, key or stream')
       .option('--on-failure <action>', 'continue past a dead message, or hold its successors')
@@ -226,8 +226,6 @@ function withSettings(command: Command): Command {
       .option('--max-attempts <count>', 'failures after which a message is dead', integer)
       .option('--max-in-flight <count>', 'messages per member', integer)
       .option('--retain-retries', 'keep messages that await a retry from retention')
-      .option('--no-retain-retries', 'let retention drop them')
-      .option('--filter <filter>', 'filter values, or a JSON filter', filter)
-      .option('--match <mode>', 'whether all parts of the filter must match, or any'),
+      .option('--no-retain-retries', 'let retention drop them'),
   );
 }

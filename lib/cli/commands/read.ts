@@ -14,36 +14,24 @@ import { jsonToUtf8, toUtf8 } from '../../wire/charset.ts';
 import { isJsonText } from '../../wire/json-grammar.ts';
 import { compactJson } from '../../wire/json-text.ts';
 import { looksLikeJson } from '../input/lines.ts';
-import {
-  examples,
-  filter,
-  integer,
-  numberOrText,
-  pairs,
-  position,
-  UsageError,
-} from '../shared/arguments.ts';
+import { examples, integer, numberOrText, position, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { withFilter } from '../shared/filter-flags.ts';
 
 interface Options extends ReadOptions {
   readonly follow?: boolean;
   readonly raw?: boolean;
   readonly consumer?: string;
-  readonly header?: Record<string, string>;
 }
 
 const NEWLINE = Buffer.of(0x0a);
 
 export function addRead(program: Command, context: Context): void {
   const command = (name: string) =>
-    program
-      .command(`${name} <stream>`)
+    withFilter(program.command(`${name} <stream>`))
       .option('--from <position>', 'an offset, first, last, next, -100, 1h or a time', position)
       .option('-f, --follow', 'wait for new messages')
       .option('-k, --key <key>', 'only messages with this key')
-      .option('--filter <filter>', 'comma-separated filter values, or a JSON filter', filter)
-      .option('-H, --header <name=value>', 'only messages with this header; repeatable', pairs)
-      .option('--match <mode>', 'whether all conditions must match (default), or any')
       .option('--match-unfiltered', 'include messages without a filter value')
       .option('--raw', 'print only the bodies, one per line; unchanged except on a terminal');
 
@@ -61,6 +49,7 @@ export function addRead(program: Command, context: Context): void {
         'read orders --from 1h',
         'read orders --consumer export --limit 100',
         'read orders --key customer-7',
+        'read orders -H type=Placed -H type=Paid',
         'read orders --filter north,south --match any',
         'read orders --json | jq .json.total',
       ),
@@ -83,7 +72,7 @@ export function addRead(program: Command, context: Context): void {
 
 async function read(
   context: Context,
-  { follow, raw, header, consumer: name, limit = Number.POSITIVE_INFINITY, ...flags }: Options,
+  { follow, raw, consumer: name, limit = Number.POSITIVE_INFINITY, ...flags }: Options,
 ): Promise<void> {
   if (raw && context.options.json) throw new UsageError('use either --raw or --json');
   if (follow && flags.until !== undefined) throw new UsageError('use either --follow or --until');
@@ -99,7 +88,6 @@ async function read(
   };
   const options = {
     ...flags,
-    ...(header && { filter: [flags.filter ?? [], header].flat() }),
     onGap,
   };
   const source = { options, limit, isLive: follow === true && limit > 0 };

@@ -60,15 +60,6 @@ export function position(text: string): number | string {
   return /^\d{4}-\d\d-\d\dT/i.test(text) ? `ts:${text}` : numberOrText(text);
 }
 
-export function filter(text: string): unknown {
-  if (!/^\s*[[{]/.test(text)) return text;
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    throw new UsageError(`--filter is not valid JSON: ${Object(cause).message}`, { cause });
-  }
-}
-
 /** Collects repeated `name=value` or `name: value` options. */
 export function pairs(text: string, previous: Record<string, string> = {}): Record<string, string> {
   const [, name, value = ''] = /^([^=:]+)(?:=|: *)(.*)$/s.exec(text) ?? [];

@@ -34,7 +34,6 @@ export interface AcceptedFilter {
   readonly warnings?: readonly FilterWarning[];
   /** The path of the first list that can match, which older builds never do (SPEC F13). */
   readonly listPath?: string;
-  readonly unmatchable?: string;
 }
 
 export type ParsedFilter =
@@ -70,7 +69,6 @@ export function parseFilter({
     filter: { match, parts: all.map(({ part }) => part), matchUnfiltered },
     ...(warnings.length > 0 && { warnings }),
     ...(listPath !== undefined && { listPath }),
-    ...(unmatchable && { unmatchable: unmatchable.field }),
   };
 }
 

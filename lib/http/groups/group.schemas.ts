@@ -189,6 +189,7 @@ export const groupDescription = lazy(() =>
       ...progressFields(),
       top_keys: topKeysField(),
       ...pushField(),
+      warnings: warningList(),
       members: z.array(groupMember()).describe('Current members, in join order.'),
     })
     .meta({ id: 'GroupDescription', description: 'A group and its progress.' }),

@@ -18,6 +18,7 @@ import type {
   GroupStart,
 } from '../../services/groups/declare-group.ts';
 import type { Redriven } from '../../services/groups/redrive-group.ts';
+import { checkGroupFilter } from '../../services/shared/check-filter.ts';
 import type { LogError } from '../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
 import { isObject } from '../body/json-body.ts';
@@ -104,6 +105,7 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
         );
         request.warnings.checkPosition('start', body.start.from, clamped);
         checkRetries(request.warnings, entry);
+        request.warnings.addAll(await checkGroupFilter(components, entry));
         const sources = groupSources(entry.settings, target.streamOf?.(reference));
         request.warnings.addDeadEnds(await checkRoutes(components, principal, sources));
         const value = hideSettings(principal, await target.entry.run(components, reference, entry));
@@ -146,6 +148,7 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
         const change = { principal, change: body };
         const entry = await target.change(components, target.reference(params), change);
         checkRetries(request.warnings, entry);
+        request.warnings.addAll(await checkGroupFilter(components, entry));
         checkNewHold(request.warnings, entry);
         const sources = groupSources(entry.settings, target.streamOf?.(target.reference(params)));
         request.warnings.addDeadEnds(await checkRoutes(components, principal, sources));

@@ -16,6 +16,7 @@ import { receiveClaim } from '../../services/groups/receive/receive-claim.ts';
 import { redriveGroup } from '../../services/groups/redrive-group.ts';
 import { seekGroup } from '../../services/groups/seek-group.ts';
 import { extendClaim, settleClaim } from '../../services/groups/settle-claim.ts';
+import { checkGroupFilter } from '../../services/shared/check-filter.ts';
 import { invalid } from '../../services/shared/log-error.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
 import { serializePush } from '../push/push.schemas.ts';
@@ -90,11 +91,13 @@ export const streamGroupRoutes: readonly Route[] = [
     ),
     describe: returning(groupDescription, async (components, reference) => {
       const group = await describeGroup(components, reference);
+      const warnings = await checkGroupFilter(components, group.entry);
       return {
         ...serializeEntry(reference.stream, group.entry),
         ...serializeProgress(group),
         ...(await serializeTopKeys(components, [group])),
         ...serializePush(group),
+        ...(warnings.length > 0 && { warnings }),
         members: group.members.map(serializeMember),
       };
     }),

@@ -82,6 +82,7 @@ export const superGroupDescription = lazy(() =>
       ...countFields(),
       top_keys: topKeysField(),
       ...pushField(),
+      warnings: warningList(),
       members: z.array(superGroupMember()).describe('Current members.'),
       partitions: z.array(
         z.object({ ...partitionFields(), group_id: groupIdValue(), ...progressFields() }),

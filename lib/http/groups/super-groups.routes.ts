@@ -35,6 +35,7 @@ import {
   extendInPartition,
   settleInPartition,
 } from '../../services/groups/partitioned/settle-in-partition.ts';
+import { checkGroupFilter } from '../../services/shared/check-filter.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
 import { serializePush } from '../push/push.schemas.ts';
 import type { Json } from '../schemas/lazy.ts';
@@ -131,6 +132,7 @@ export const superGroupRoutes: readonly Route[] = [
     ),
     describe: returning(superGroupDescription, async (components, reference) => {
       const group = await describeSuperGroup(components, reference);
+      const warnings = await checkGroupFilter(components, group.entry);
       return {
         ...serializeEntry(reference.superStream, group.entry),
         ...serializeCounts(group),
@@ -139,6 +141,7 @@ export const superGroupRoutes: readonly Route[] = [
           group.partitions.map(({ description }) => description),
         )),
         ...serializePush(group),
+        ...(warnings.length > 0 && { warnings }),
         members: group.members.map(serializeSuperMember),
         partitions: group.partitions.map(({ partition, description }) => ({
           ...serializePartition(partition),

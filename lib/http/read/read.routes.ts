@@ -1,12 +1,13 @@
 /** Routes that read messages and resolve positions. */
 
 import type { MessageFilter } from '../../core/filter/filter.ts';
-import type { RawFilter } from '../../core/filter/parse-filter.ts';
+import type { AcceptedFilter, RawFilter } from '../../core/filter/parse-filter.ts';
 import { parseFilter, parseMatch } from '../../core/filter/parse-filter.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { READ_BYTES_DEFAULT } from '../../core/log/limits.ts';
 import { type MessagePage, readMessages } from '../../services/read/read-messages.ts';
 import { resolveOffset } from '../../services/read/resolve-offset.ts';
+import { checkFilter } from '../../services/shared/check-filter.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import { pollLifetime } from '../access/guard.ts';
@@ -133,7 +134,9 @@ async function read(
   stream: StreamName,
   { parameters, source }: ReadInput,
 ): Promise<PlainResponse> {
-  const filter = withKey(readFilter(parameters, source), parameters.key);
+  const parsed = readFilter(parameters, source);
+  if (parsed) request.warnings.addAll(await checkFilter(request.components, parsed));
+  const filter = withKey(parsed?.filter, parameters.key);
   // A round of scanning costs as much as a large page.
   const filtering = filter && { filter, takeTurn: () => request.turns.pages.take() };
   const start = { stream, ...startRequest(parameters), ...(filtering && { filtering }) };
@@ -157,7 +160,6 @@ async function read(
     const { warnings } = request;
     checkStart(warnings, parameters, found);
     warnings.checkTime('until', bounds.untilMs);
-    warnings.checkFilter(source?.text);
     const rendered = {
       stream,
       format,
@@ -227,14 +229,14 @@ type FilterSource = Pick<RawFilter, 'kind' | 'text'>;
 function readFilter(
   { match, match_unfiltered }: ReadParameters,
   source: FilterSource | undefined,
-): MessageFilter | undefined {
+): AcceptedFilter | undefined {
   const parsedMatch = parseMatch(match ?? 'all');
   if (parsedMatch === undefined) throw invalid('match', 'match must be all or any');
   if (source === undefined) return undefined;
 
   const matchUnfiltered = match_unfiltered ?? false;
   const parsed = parseFilter({ ...source, match: parsedMatch, matchUnfiltered });
-  if (parsed.kind === 'ok') return parsed.filter.parts.length === 0 ? undefined : parsed.filter;
+  if (parsed.kind === 'ok') return parsed.filter.parts.length === 0 ? undefined : parsed;
   const syntax = /^\s*[[{]/.test(source.text) && describeSyntaxError(Buffer.from(source.text));
   throw new LogError(syntax ? `${parsed.reason}: ${syntax}` : parsed.reason, {
     code: 'invalid_filter',

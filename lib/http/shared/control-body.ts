@@ -52,9 +52,8 @@ function readJsonDocument(
 ): Promise<JsonDocument | undefined> {
   return readJsonBytes(request, bytesMax, (bytes) => {
     const fields = asObject(parseExactJson(bytes), 'the body');
-    // These two fields mean the same in every request that accepts them.
+    // These settings mean the same in every request that accepts them.
     request.warnings.checkSettings(fields);
-    if ('filter' in fields) request.warnings.checkFilter(fieldText(bytes, 'filter'));
     return { fields, textOf: (name: string) => fieldText(bytes, name) };
   });
 }

@@ -20,11 +20,11 @@ export function splitQuery(url: string): Map<string, string> {
   const end = url.indexOf('#', mark);
   for (const pair of url.slice(mark + 1, end < 0 ? undefined : end).split('&')) {
     if (pair === '') continue;
-    const equals = pair.indexOf('=');
-    const name = decode(equals < 0 ? pair : pair.slice(0, equals), pair);
+    const equals = pair.includes('=') ? pair.indexOf('=') : pair.length;
+    const name = decode(pair.slice(0, equals), pair);
     if (values.has(name) && name !== 'filter')
       throw invalid(name, `parameter ${name} appears twice; send it once`);
-    const value = equals < 0 ? '' : decode(pair.slice(equals + 1), name);
+    const value = decode(pair.slice(equals + 1), name);
     values.set(name, value);
     if (name === 'filter') filters.push(value);
   }

@@ -2,7 +2,6 @@
 
 import * as z from 'zod';
 import { DEAD_END_CODE, type DeadEndWarning } from '../../core/dead-letters/dead-end-warnings.ts';
-import { parseFilter } from '../../core/filter/parse-filter.ts';
 import { parseGroup } from '../../core/groups/parse-group.ts';
 import { checkCacheSize } from '../../core/log/deduplication-warnings.ts';
 import { formatDuration } from '../../core/log/duration.ts';
@@ -48,6 +47,10 @@ export class Warnings {
     this.#all.push({ code, field, message });
   }
 
+  addAll(warnings: readonly Warning[]): void {
+    for (const { code, field, message } of warnings) this.add(code, field, message);
+  }
+
   /** Spread this into a JSON response. */
   get fields(): { readonly warnings: readonly Warning[] } | undefined {
     return this.#all.length === 0 ? undefined : { warnings: this.#all };
@@ -73,17 +76,6 @@ export class Warnings {
       'time_far_in_future',
       field,
       `${field} ${ms} is after the year 9999; times are milliseconds since 1970, not microseconds`,
-    );
-  }
-
-  checkFilter(text: string | undefined): void {
-    if (text === undefined) return;
-    const parsed = parseFilter({ kind: 'query', text, match: 'all', matchUnfiltered: false });
-    if (parsed.kind !== 'ok' || parsed.unmatchable === undefined) return;
-    this.add(
-      'filter_never_matches',
-      parsed.unmatchable,
-      `${parsed.unmatchable} compares a header with an object or array and never matches; use a string, number or boolean, or one of geo-within-radius, geo-bbox and geo-polygon`,
     );
   }
 

@@ -22,7 +22,7 @@ export async function checkFilter(
 export async function checkGroupFilter(
   ports: Ports,
   { name, settings, path }: { name: string; settings: GroupSettings; path?: string },
-): Promise<readonly FilterWarning[]> {
+): Promise<FilterWarning[]> {
   const parsed = groupFilterOf(settings);
   if (parsed === undefined) return [];
   return (await checkFilter(ports, parsed)).map(({ code, field, message }) => ({

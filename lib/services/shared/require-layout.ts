@@ -11,12 +11,11 @@ import type { StorePorts } from '../../ports/store-ports.ts';
 import { groupFilterOf } from './check-filter.ts';
 import { LogError } from './log-error.ts';
 
-/** Call before the first write of a request that uses `field`. */
+/** Call before the first write of a request that uses a field. `subject` names its value, if only that is new. */
 export async function requireLayout(
   { layout }: Pick<StorePorts, 'layout'>,
   needed: number,
-  field: string,
-  feature: string = field,
+  use: string | { readonly field: string; readonly subject: string },
 ): Promise<void> {
   if (await layout.writable(needed)) return;
   // The cached state may predate `varve upgrade`.
@@ -29,7 +28,8 @@ export async function requireLayout(
     at === undefined
       ? `but the table has layout ${state.writable}: run \`varve upgrade\` once every function and server runs this version`
       : `and \`varve upgrade\` is waiting for older instances to stop: try again from ${at}`;
-  throw new LogError(`${feature} needs table layout ${needed}, ${fix}`, {
+  const { field, subject } = typeof use === 'string' ? { field: use, subject: use } : use;
+  throw new LogError(`${subject} needs table layout ${needed}, ${fix}`, {
     code: 'setting_not_supported',
     details: { field, ...(at !== undefined && { available_at: at }) },
   });
@@ -64,5 +64,8 @@ export async function requireGroupLayout(
   // Older builds stored lists too, so a stored list is no evidence of the table's layout (SPEC F13).
   const listPath = groupFilterOf(settings)?.listPath;
   if (listPath === undefined || (before && hasSameFilter(before, settings))) return;
-  await requireLayout(ports, LAYOUT_OF.filterLists, listPath, `the list in ${listPath}`);
+  await requireLayout(ports, LAYOUT_OF.filterLists, {
+    field: listPath,
+    subject: `the list in ${listPath}`,
+  });
 }
