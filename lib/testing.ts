@@ -24,7 +24,9 @@ export type EventOptions = (
 ) & {
   readonly region?: string;
   /** The ordering of the group, `none` by default. */
-  readonly ordering?: 'none' | 'key';
+  readonly ordering?: 'none' | 'key' | 'stream';
+  /** Whether the group or queue has a single active consumer. */
+  readonly singleActive?: boolean;
   /** The timeout of the target, 30 s by default. */
   readonly timeoutMs?: number;
   /** The time of the publish and the call, in epoch milliseconds. */
@@ -76,6 +78,7 @@ export interface PushEvent {
       json_headers?: string[];
       delays?: number;
       ordering?: string;
+      single_active?: true;
       timeout_ms?: number;
     };
   }[];
@@ -95,12 +98,12 @@ export function pushEvent(
   options: EventOptions | TypedEventOptions<unknown, unknown> = {},
 ): PushEvent {
   const { region = 'us-east-1', time = Date.now(), onWarning = warnOnConsole } = options;
-  const { ordering = 'none', timeoutMs = 30_000 } = options;
+  const { ordering = 'none', singleActive = false, timeoutMs = 30_000 } = options;
   const names =
     'queue' in options
       ? { stream: nameOf(options.queue) }
       : { stream: nameOf(options.stream ?? 'test'), group: options.group ?? 'test' };
-  const source = { ...names, ordering, target: { timeoutMs } };
+  const source = { ...names, ordering, isSingleActive: singleActive, target: { timeoutMs } };
   const idPrefix = idPrefixOf('0'.repeat(32), 1);
   const Records = [messages].flat().map((message, index) => {
     const record = recordOf(message, `messages[${index}]`, onWarning);

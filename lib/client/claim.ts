@@ -8,6 +8,7 @@ import { askGroup, type GroupPlace, ignored } from './group-request.ts';
 import type { Duration, Terms } from './group-settings.ts';
 import { type Rejection, writeRejection, writeRequeue } from './nack.ts';
 import { normalize, rejectNull, warnOnConsole, warnOnce } from './options.ts';
+import { type Order, orderKeyOf } from './order.ts';
 import type { DeliveredMessage, Received } from './received.ts';
 import { StopExpired } from './stop-deadline.ts';
 
@@ -21,7 +22,7 @@ export interface Claim<Payload = unknown> {
   readonly signal: AbortSignal;
   /** Acknowledges the given messages, by default all that are still open. */
   ack(messages?: Messages): Promise<boolean>;
-  /** Rejects messages. With key ordering, later messages with the same keys are returned too. */
+  /** Rejects messages. With key ordering, later messages with the same keys are returned too, and with stream ordering all later ones. */
   nack(messages: Messages, rejection?: Rejection): Promise<boolean>;
   /** Returns messages that were not started, by default all that are still open. They keep their delivery count. */
   release(messages?: Messages): Promise<boolean>;
@@ -40,6 +41,8 @@ type State = 'kept' | 'unstarted' | 'settled';
 export class HeldClaim implements Claim {
   readonly messages: Messages;
   readonly isOrdered: boolean;
+  readonly isStreamOrdered: boolean;
+  readonly isSingleActive: boolean;
   readonly #context: GroupPlace;
   readonly #token: string;
   /** By offset. Messages without an entry are open. */
@@ -55,12 +58,19 @@ export class HeldClaim implements Claim {
   constructor(
     place: GroupPlace,
     { token, messages }: Pick<Received, 'messages'> & { readonly token: string },
-    { isOrdered, leaseMs }: Pick<Terms, 'isOrdered' | 'leaseMs'>,
+    {
+      isOrdered,
+      isStreamOrdered = false,
+      isSingleActive = false,
+      leaseMs,
+    }: Order & Pick<Terms, 'leaseMs'>,
   ) {
     this.#context = place;
     this.#token = token;
     this.messages = messages;
     this.isOrdered = isOrdered;
+    this.isStreamOrdered = isStreamOrdered;
+    this.isSingleActive = isSingleActive;
     this.#leaseMs = leaseMs;
     this.#leasedMs = this.#nowMs();
   }
@@ -68,6 +78,11 @@ export class HeldClaim implements Claim {
   /** Whether it was lost while its lease still ran. */
   get wasRevoked(): boolean {
     return this.#wasRevoked;
+  }
+
+  /** Whether a whole lease has passed without an extension, as in an outage, which does not abort the signal. */
+  get isOverdue(): boolean {
+    return this.#nowMs() - this.#leasedMs >= this.#leaseMs;
   }
 
   #nowMs(): number {
@@ -172,11 +187,15 @@ export class HeldClaim implements Claim {
   #successorsOf(messages: Messages): Messages {
     if (!this.isOrdered) return [];
     const firstOfKey = new Map<string, number>();
-    for (const { key, offset } of messages) {
+    for (const message of messages) {
+      const { offset } = message;
+      const key = orderKeyOf(this, message);
       if (key !== undefined) firstOfKey.set(key, Math.min(offset, firstOfKey.get(key) ?? offset));
     }
-    const isSuccessor = ({ key, offset }: DeliveredMessage) =>
-      key !== undefined && offset > (firstOfKey.get(key) ?? offset);
+    const isSuccessor = (message: DeliveredMessage): boolean => {
+      const key = orderKeyOf(this, message);
+      return key !== undefined && message.offset > (firstOfKey.get(key) ?? message.offset);
+    };
     return this.messages.filter(this.isOpen).filter(isSuccessor);
   }
 

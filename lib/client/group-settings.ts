@@ -4,7 +4,9 @@ import { type Duration, millisecondsOf } from './duration.ts';
 import type { FilterOptions } from './filter.ts';
 import { parseText } from './group-request.ts';
 import type { JsonMembers } from './message.ts';
-import { apiFields } from './options.ts';
+import { apiFields, type Warn, warnOnConsole, warnOnce } from './options.ts';
+import { type Order, parseOrdering } from './order.ts';
+import type { HandlerOptions } from './work.ts';
 
 export type { Duration };
 
@@ -14,8 +16,10 @@ export interface GroupSettings extends FilterOptions {
   readonly start?: number | string;
   /** Whether all members get messages (the default), or one at a time. */
   readonly mode?: 'shared' | 'single_active';
-  /** With `key` a message waits until earlier ones with its key succeeded or are dead. */
-  readonly ordering?: 'none' | 'key';
+  /** With `key` a message waits until earlier ones with its key succeeded or are dead, and with `stream` for all earlier ones of its stream or partition. */
+  readonly ordering?: 'none' | 'key' | 'stream';
+  /** With `hold`, a dead message holds back its successors until a redrive succeeds or it is discarded. Needs an `ordering`. */
+  readonly onFailure?: 'continue' | 'hold';
   /** With `key`, the keys of waiting messages take turns, so one key's backlog delays no other. */
   readonly fairness?: 'none' | 'key';
   /** Unsettled messages that one key may have, over all members. Turns `fairness` on. */
@@ -58,6 +62,19 @@ export function writeSettings(settings: GroupSettings): object {
 export type GroupUpdate = {
   readonly [Name in Exclude<keyof GroupSettings, 'start'>]?: GroupSettings[Name] | null;
 };
+
+/** An object that also holds a handler's options, whose `onFailure` is a callback. */
+export type WithCallback<Settings> = Omit<Settings, 'onFailure'> &
+  Pick<HandlerOptions, 'onFailure'>;
+
+/** JSON leaves a function out, so the server cannot report it. */
+export function warnOfCallback(settings: object, warn: Warn = warnOnConsole): void {
+  if (typeof Object(settings).onFailure !== 'function') return;
+  warnOnce(
+    warn,
+    "ignoring a function as a group's onFailure, which is 'continue' or 'hold'; pass the callback to work(), handler() or webhook()",
+  );
+}
 
 export interface GroupEntry {
   readonly name: string;
@@ -124,10 +141,10 @@ export function parseDescription(bytes: Uint8Array): GroupDescription {
 }
 
 /** The settings that a member needs. */
-export interface Terms {
+export interface Terms extends Order {
   readonly leaseMs: number;
-  /** Messages with one key wait for each other. */
-  readonly isOrdered: boolean;
+  /** Set if the server states the ordering of each ordered claim. */
+  readonly statesOrdering?: boolean;
   /** Set if a key's messages in flight are limited. */
   readonly limitsKeys?: boolean;
   /** Set for super streams. */
@@ -170,15 +187,24 @@ export function parseTerms(bytes: Uint8Array): Terms {
     settings?: {
       readonly lease: string;
       readonly ordering: string;
+      readonly mode?: string;
+      readonly on_failure?: string;
+      readonly single_active_consumer?: boolean;
       readonly max_in_flight_per_key?: number | null;
     };
   } = parseText(bytes);
-  if (queue_id !== undefined) return queueTerms(effective_settings);
+  if (queue_id !== undefined)
+    return {
+      ...queueTerms(effective_settings),
+      isSingleActive: settings?.single_active_consumer === true,
+    };
   const leaseMs = millisecondsOf(settings?.lease ?? '');
   if (!(leaseMs > 0)) throw badAnswer('settings.lease is missing or invalid');
   return {
     leaseMs,
-    isOrdered: settings?.ordering === 'key',
+    ...parseOrdering(settings?.ordering),
+    isSingleActive: settings?.mode === 'single_active',
+    statesOrdering: settings?.on_failure !== undefined,
     limitsKeys: Boolean(settings?.max_in_flight_per_key),
     ...(partitions && { partitions: partitions.length }),
   };

@@ -11,6 +11,8 @@ import {
   type GroupSettings,
   type GroupUpdate,
   parseDescription,
+  type WithCallback,
+  warnOfCallback,
 } from './group-settings.ts';
 import { type HandlerError, Push, type PushStatus } from './push.ts';
 import { Receiver } from './receiver.ts';
@@ -24,7 +26,7 @@ export type GroupOptions = { readonly name: string } & (
 );
 
 /** Settings, or a result of `describe` or `info`. */
-type GroupDeclaration = GroupSettings | GroupEntry | GroupDescription;
+type GroupDeclaration = GroupSettings | WithCallback<GroupSettings> | GroupEntry | GroupDescription;
 
 type CreatedGroup = GroupEntry & { readonly dead_left_behind?: number };
 
@@ -125,11 +127,13 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
   /** Like {@link declare}, with the response. A new group at `group:NAME` does not get `dead_left_behind` messages. */
   create(settings?: GroupSettings): Promise<CreatedGroup>;
   async create(settings: GroupDeclaration = {}): Promise<CreatedGroup> {
+    warnOfCallback(settings, this.#context.warn);
     return await this.#resource.call('PUT', { body: declarationOf('group', settings) });
   }
 
   /** Changes only the given settings. */
-  async update(settings: GroupUpdate): Promise<GroupEntry> {
+  async update(settings: GroupUpdate | WithCallback<GroupUpdate>): Promise<GroupEntry> {
+    warnOfCallback(settings, this.#context.warn);
     const entry = await this.#resource.call<GroupEntry>('PATCH', { body: settings });
     this.terms = undefined;
     return entry;

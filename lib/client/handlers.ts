@@ -1,5 +1,6 @@
 /** Turns the function that `work` takes into a push target: a Lambda handler or a webhook (SPEC LR15, LR16). */
 
+import { lambdaGuard } from './abandoned-work.ts';
 import { invalid } from './client-error.ts';
 import { type NodeRequest, type NodeResponse, serveNode } from './node-webhook.ts';
 import { normalize, warnOnConsole } from './options.ts';
@@ -20,7 +21,7 @@ import {
   type WebhookRequest,
   type WebhookSecret,
 } from './webhook.ts';
-import { failureWarner, type Handler } from './work.ts';
+import { failureWarner, type Handler, rejectFailureSetting } from './work.ts';
 
 /** Assignable to the `SQSHandler` of `@types/aws-lambda`. */
 export type LambdaHandler = (
@@ -65,13 +66,15 @@ export class Handlers<Payload = unknown> {
     this.#source = source;
   }
 
-  /** A Lambda handler for pushed batches, which reports each message by itself. It sends no request. */
+  /** A Lambda handler for pushed batches, which reports each message by itself. It sends no request. On Lambda, it may end a process whose handler ignores the timeout's signal. */
   handler(handler: Handler<Payload>, options: PushHandlerOptions = {}): LambdaHandler {
-    const settings = normalize.handler(options, this.#source.warn);
+    const { retrying, warn = warnOnConsole } = this.#source;
+    const settings = normalize.handler(options, warn);
     const run = this.#runner(this.validating(handler, 'handler'), settings);
     return async (event, context) =>
       await run(decodeEvent(event, this.#source), {
         remainingMs: context?.getRemainingTimeInMillis?.(),
+        guard: lambdaGuard(retrying.timer, warn),
       });
   }
 
@@ -112,6 +115,8 @@ export class Handlers<Payload = unknown> {
     return async (message, context) => {
       const nack = await checkIncoming(schema, message, this.#source);
       if (nack) throw nack;
+      // A call that timed out during the validation has reported the message as failed.
+      if (method !== 'work') context.signal.throwIfAborted();
       return handler(message, context);
     };
   }
@@ -121,6 +126,7 @@ export class Handlers<Payload = unknown> {
     { concurrency = 1, onFailure = failureWarner(this.#source) }: PushHandlerOptions,
   ): (call: PushedCall, limits: CallLimits) => Promise<PushResult> {
     requireConcurrency(concurrency);
+    rejectFailureSetting(onFailure);
     const { retrying, warn = warnOnConsole } = this.#source;
     const options = { concurrency, onFailure, warn, timer: retrying.timer };
     return (call, limits) => workOffCall(call, handler, { ...options, ...limits });

@@ -11,9 +11,10 @@ import { keepLease } from './keep-lease.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
 import { rejectionOf } from './nack.ts';
 import { warnOnConsole, warnOnce } from './options.ts';
+import { isSequential } from './order.ts';
 import type { Gap } from './page.ts';
 import { Poller } from './polling.ts';
-import { drawName, type ReceiveRequest, receive, warnOfGap } from './receive.ts';
+import { drawName, type ReceiveRequest, receive, termsOfClaim, warnOfGap } from './receive.ts';
 import type { DeliveredMessage, Received } from './received.ts';
 import { brief, lasting, type RetryEvent } from './retry.ts';
 import { Slots } from './slots.ts';
@@ -36,6 +37,11 @@ export interface MemberOptions {
   readonly signal?: AbortSignal;
 }
 
+export interface ClaimOptions extends MemberOptions {
+  /** Promises to handle a claim's messages in sequence, and to stop at a failure. Without it, a claim under stream order has one message. */
+  readonly keepsOrder?: boolean;
+}
+
 /** In a batch, acknowledgements wait this long to share a request. */
 const BATCH_ACK_DELAY_MS = 100;
 
@@ -49,7 +55,7 @@ export class Member {
   readonly #context: GroupPlace;
   /** Retries indefinitely until the signal aborts. */
   readonly #persistent: GroupPlace;
-  readonly #options: MemberOptions & { readonly signal: AbortSignal };
+  readonly #options: ClaimOptions & { readonly signal: AbortSignal };
   readonly #name: string;
   readonly #id: string;
   readonly #poller: Poller;
@@ -57,6 +63,8 @@ export class Member {
   readonly #claimSize: ClaimSize;
   /** The claims that `work` is handling. */
   readonly #running = new Set<Promise<void>>();
+  /** By partition, the handlers of the latest claim under stream order. They can outlive their lease. */
+  readonly #lastOfPartition = new Map<number | undefined, Promise<void>>();
   #terms: Terms | undefined;
   #requestCount = 0;
   /** Claims that may still contain a started message. */
@@ -65,6 +73,8 @@ export class Member {
   #interruption: Promise<void> | undefined;
   /** Whether any request was retried since the latest receive began. */
   #hasRetried = false;
+  /** Whether a claim under stream order has ended since the latest receive began. */
+  #hasFreedPartition = false;
   /** The processed claim awaiting settlement. */
   #processed: HeldClaim | undefined;
   /** Ending it cuts the sleep between short polls. */
@@ -72,7 +82,7 @@ export class Member {
   /** Set by `work`. */
   #stop: WorkStop | undefined;
 
-  constructor(place: GroupPlace, options: MemberOptions & { readonly signal: AbortSignal }) {
+  constructor(place: GroupPlace, options: ClaimOptions & { readonly signal: AbortSignal }) {
     this.#deadline = new StopDeadline(place.retrying.timer, options.signal);
     this.#context = { ...place, deadline: this.#deadline };
     const retrying = lasting(place.retrying, options.signal);
@@ -132,7 +142,11 @@ export class Member {
     const run = async (claim: HeldClaim, terms: Terms) => {
       const stopLease = this.#keepLease(claim, terms);
       stop.claimStarted();
-      await this.#handle(claim, handler, { ...options, slots }).catch(fail);
+      const partition = claim.messages[0]?.partition;
+      const after = this.#lastOfPartition.get(partition);
+      const handled = this.#handle(claim, handler, { ...options, slots, after }).catch(fail);
+      if (claim.isStreamOrdered) this.#lastOfPartition.set(partition, handled);
+      await handled;
       slots.release();
       // If a receive is about to start, it carries the acknowledgement and saves a request.
       if (!isReceiving && !signal.aborted && slots.free > 0 && this.#processed === undefined)
@@ -152,6 +166,9 @@ export class Member {
         if (claim === undefined) continue;
         const task = run(claim, terms).finally(() => running.delete(task));
         running.add(task);
+        // A partition has one claim at a time, so a receive now would find nothing.
+        if (claim.isStreamOrdered && running.size >= (terms.partitions ?? 1))
+          await Promise.race(running);
         await slots.whenFree();
         // Handlers that finish in the same tick share the next claim.
         if (this.#processed === undefined) await wait(this.#context.retrying.timer, 0, signal);
@@ -176,11 +193,13 @@ export class Member {
   async #handle(
     claim: HeldClaim,
     handler: Handler,
-    options: HandlerOptions & { readonly slots: Slots },
+    options: HandlerOptions & { readonly slots: Slots; readonly after: Promise<void> | undefined },
   ): Promise<void> {
     const { retrying } = this.#context;
     const { signal, max } = this.#options;
-    const isBatch = max !== undefined || claim.messages.length > options.slots.free;
+    const hasOrder = claim.isOrdered || isSequential(claim, options.concurrency);
+    const isBatch =
+      max !== undefined || claim.isStreamOrdered || claim.messages.length > options.slots.free;
     const delayMs = isBatch ? BATCH_ACK_DELAY_MS : 0;
     const acks = new AckBatcher(claim, (flush) => retrying.timer.after(delayMs, flush));
     const counted: Handler = (message, context) =>
@@ -195,9 +214,26 @@ export class Member {
         },
         onSuccess: (message) => acks.add(message),
         onFinished: this.#claimSize.measure(),
+        // Another member may already be past these messages.
+        mayStart: () => !(hasOrder && claim.isOverdue),
       });
     } finally {
       acks.stop();
+    }
+    if (hasOrder && !signal.aborted && !claim.signal.aborted) await this.#returnUnstarted(claim);
+  }
+
+  /** The next receive would pass them, or wait for their lease. */
+  async #returnUnstarted(claim: HeldClaim): Promise<void> {
+    const { unstarted } = claim;
+    if (unstarted.length === 0) return;
+    try {
+      await claim.release(unstarted);
+    } catch (error) {
+      if (Object(error).status !== 404) throw error;
+      // A server before 0.2.0 returns messages only when their member leaves.
+      await claim.ack();
+      await leave(this.#persistent, this.#name);
     }
   }
 
@@ -221,7 +257,9 @@ export class Member {
     const settle = await this.#processed?.rest();
     const { signal, onGap = (gap) => warnOfGap(this.#context, gap) } = this.#options;
     let received: Received;
+    const known = this.#terms ?? terms;
     this.#hasRetried = false;
+    this.#hasFreedPartition = false;
     this.#stop?.receiveStarted();
     try {
       received = await this.#receive({
@@ -231,6 +269,7 @@ export class Member {
         waitSeconds: this.#poller.waitSeconds(waitSeconds(terms)),
         leaseMs: terms.leaseMs,
         settle,
+        keepsOrder: known.isStreamOrdered && this.#options.keepsOrder,
       });
     } catch (error) {
       if (settle === undefined || !isLost(error)) throw error;
@@ -244,7 +283,9 @@ export class Member {
     if (isIdle && (this.#stop?.foundNothing(() => this.#sleep?.end()) ?? 'sleep') === 'sleep')
       await this.#pause(terms, settle !== undefined);
     if (token === undefined || messages.length === 0) return undefined;
-    const claim = new HeldClaim(this.#persistent, { token, messages }, terms);
+    const current = await termsOfClaim(received, known, () => this.#loadTerms());
+    this.#terms = { ...current, leaseMs: terms.leaseMs };
+    const claim = new HeldClaim(this.#persistent, { token, messages }, this.#terms);
     if (signal.aborted) {
       await claim.release().catch(ignored);
       return undefined;
@@ -322,6 +363,7 @@ export class Member {
    * on a super stream if the poll settled nothing (SPEC LR8).
    */
   async #pause({ leaseMs, partitions }: Terms, hasSettled: boolean): Promise<void> {
+    if (this.#hasFreedPartition) return;
     const limitMs = partitions === undefined || hasSettled ? leaseMs / 4 : (leaseMs * 2) / 3;
     this.#sleep = linkAbort(this.#options.signal);
     await this.#poller.sleep(this.#sleep.signal, limitMs, partitions).catch(ignored);
@@ -333,6 +375,7 @@ export class Member {
     this.#close(claim);
     // If this fails, leaving releases them.
     if (this.#options.signal.aborted) await claim.release(claim.unstarted).catch(ignored);
+    this.#hasFreedPartition ||= claim.isStreamOrdered;
     // Messages with the same keys may be deliverable now.
     if (claim.isOrdered || this.#terms?.limitsKeys) this.#sleep?.end();
   }

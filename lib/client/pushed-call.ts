@@ -4,12 +4,12 @@ import { scanElements } from '../wire/json-text.ts';
 import { invalid } from './client-error.ts';
 import type { JsonMembers } from './message.ts';
 import { membersOf, stringOf } from './message-object.ts';
+import { type Order, parseOrdering } from './order.ts';
 import { DeliveredMessage } from './received.ts';
 
-export interface PushedCall {
+export interface PushedCall extends Order {
   /** In delivery order, each with its id. */
   readonly messages: ReadonlyMap<DeliveredMessage, string>;
-  readonly isOrdered: boolean;
   readonly timeoutMs: number | undefined;
 }
 
@@ -23,6 +23,7 @@ export interface PushSource {
 interface CallFields {
   readonly stream: string;
   readonly ordering?: string;
+  readonly single_active?: boolean;
   readonly timeout_ms?: number;
 }
 
@@ -77,7 +78,8 @@ function callOf(
 ): PushedCall {
   return {
     messages: new Map(messages),
-    isOrdered: (fields?.ordering ?? 'key') === 'key',
+    ...parseOrdering(fields?.ordering ?? 'key'),
+    isSingleActive: fields?.single_active === true,
     timeoutMs: fields?.timeout_ms,
   };
 }

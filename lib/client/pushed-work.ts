@@ -1,9 +1,11 @@
 /** Runs a handler over the messages of a push call, and lists those that did not succeed (SPEC LR15). */
 import { NACK_DELAY_MS_MAX, PUSH_REJECTIONS_MAX } from '../wire/request-limits.ts';
+import type { InstanceGuard, RunningHandler } from './abandoned-work.ts';
 import { millisecondsOf } from './duration.ts';
 import { ignored } from './group-request.ts';
 import { type Rejection, shortText } from './nack.ts';
 import { type Warn, warnOnce } from './options.ts';
+import { isSequential, orderKeyOf } from './order.ts';
 import type { PushedCall } from './pushed-call.ts';
 import type { DeliveredMessage } from './received.ts';
 import type { Timer } from './timer.ts';
@@ -24,6 +26,8 @@ interface ItemFailure {
 /** Assignable to the `SQSBatchResponse` of `@types/aws-lambda`. */
 export interface PushResult {
   batchItemFailures: ItemFailure[];
+  /** Set under stream order. Without it, the next call has one message. */
+  keepsOrder?: true;
 }
 
 export interface CallLimits {
@@ -31,6 +35,8 @@ export interface CallLimits {
   readonly remainingMs?: number | undefined;
   /** Aborts when the caller no longer waits for the response. */
   readonly signal?: AbortSignal | undefined;
+  /** Set if the process is frozen after the response, and may be ended instead. */
+  readonly guard?: InstanceGuard | undefined;
 }
 
 interface CallOptions extends PushHandlerOptions, CallLimits {
@@ -42,6 +48,8 @@ interface CallOptions extends PushHandlerOptions, CallLimits {
 const UNSTARTED = { unstarted: true, delay: 0 } as const;
 /** The rest of the time is for the call's way here and back. */
 const USABLE_SHARE = 0.9;
+/** Aborted handlers have until then to end. The target's clock started before the call arrived, unlike the function's. */
+const GRACE_END_SHARES = { target: 0.95, function: 0.99 } as const;
 const TIMED_OUT = {
   reason: 'the handler did not finish before the timeout of the push target or the function',
   errorType: 'TimeoutError',
@@ -49,9 +57,9 @@ const TIMED_OUT = {
 
 /** Responds when the time is up even if a handler still runs, so that the finished messages do not repeat. */
 export async function workOffCall(
-  { messages, isOrdered, timeoutMs = Number.POSITIVE_INFINITY }: PushedCall,
+  { messages, timeoutMs = Number.POSITIVE_INFINITY, ...order }: PushedCall,
   handler: Handler,
-  { timer, warn, signal, remainingMs = Number.POSITIVE_INFINITY, ...options }: CallOptions,
+  { timer, warn, signal, guard, remainingMs = Number.POSITIVE_INFINITY, ...options }: CallOptions,
 ): Promise<PushResult> {
   const usableMs = Math.min(timeoutMs, remainingMs) * USABLE_SHARE;
   const budget = new TimeBudget(timer, usableMs);
@@ -68,16 +76,19 @@ export async function workOffCall(
   };
   const claim = {
     messages: [...messages.keys()],
-    isOrdered,
+    ...order,
     signal: expiry.signal,
     keep: ignored,
     async fail(failed: readonly DeliveredMessage[], failure: Rejection): Promise<void> {
       for (const message of failed) record(message, failure);
     },
   };
+  const started = new Map<DeliveredMessage, Promise<void>>();
   const start: Handler = (message, context) => {
     record(message, TIMED_OUT);
-    return budget.measure(() => handler(message, context));
+    const work = budget.measure(() => handler(message, context));
+    started.set(message, work);
+    return work;
   };
   const finished = workOff(claim, start, {
     ...options,
@@ -97,8 +108,24 @@ export async function workOffCall(
     ];
   });
   reportExcessReasons(listed, warn);
+  const running = [...started]
+    .filter(([message]) => outcomes.get(message) === TIMED_OUT)
+    .map(
+      ([message, work]): RunningHandler => ({
+        offset: message.offset,
+        isOrdered:
+          isSequential(order, options.concurrency) || orderKeyOf(order, message) !== undefined,
+        ended: work.catch(ignored),
+      }),
+    );
+  const graceEndMs = Math.min(
+    timeoutMs * GRACE_END_SHARES.target,
+    remainingMs * GRACE_END_SHARES.function,
+  );
+  if (running.length > 0) await guard?.abandon(running, graceEndMs - usableMs);
   return {
     batchItemFailures: listed.map(({ itemIdentifier, fields }) => ({ itemIdentifier, ...fields })),
+    ...(order.isStreamOrdered && { keepsOrder: true }),
   };
 }
 

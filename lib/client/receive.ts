@@ -1,7 +1,9 @@
 /** Sends a group receive. A retry with the same request id returns the same claim (SPEC S2). */
 import type { Settlement } from './claim.ts';
 import { askGroup, type GroupPlace } from './group-request.ts';
+import type { Terms } from './group-settings.ts';
 import { warnOnConsole } from './options.ts';
+import { parseOrdering } from './order.ts';
 import type { Gap } from './page.ts';
 import { decodeReceived, type Received } from './received.ts';
 import type { Retrying } from './retry.ts';
@@ -17,17 +19,41 @@ export interface ReceiveRequest {
   readonly lease?: string | number | undefined;
   /** Acknowledged in the same write. If that fails, no messages are claimed. */
   readonly settle?: Settlement | undefined;
+  /** Asks for a batch under stream order. An older server refuses it. */
+  readonly keepsOrder?: boolean | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
 export function receive(
   place: GroupPlace,
-  { member, requestId, max, waitSeconds, leaseMs, lease = leaseMs, settle, signal }: ReceiveRequest,
+  {
+    member,
+    requestId,
+    max,
+    waitSeconds,
+    leaseMs,
+    lease = leaseMs,
+    settle,
+    keepsOrder,
+    signal,
+  }: ReceiveRequest,
 ): Promise<Received> {
   const named = { member, request_id: requestId, settle };
-  const body = { ...named, max, wait: waitSeconds, lease };
+  const body = { ...named, max, wait: waitSeconds, lease, keeps_order: keepsOrder || undefined };
   const request = { method: 'POST', steps: ['receive'], waitMs: waitSeconds * 1_000 } as const;
   return askGroup(place, { ...request, body, signal }, decodeReceived);
+}
+
+/** The terms of a received claim. The group's ordering may have changed since `known` was loaded. */
+export async function termsOfClaim(
+  { ordering }: Received,
+  known: Terms,
+  reload: () => Promise<Terms>,
+): Promise<Terms> {
+  if (ordering !== undefined) return { ...known, ...parseOrdering(ordering), statesOrdering: true };
+  if (!known.isOrdered || !known.statesOrdering) return known;
+  // Either the ordering was removed, or the server was rolled back. Keeping the order is safe in both cases.
+  return await reload().catch(() => known);
 }
 
 /** The default of `onGap`. */

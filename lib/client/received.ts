@@ -53,6 +53,8 @@ export interface Received {
   readonly gap: Gap | undefined;
   /** The service advises a pause. False after a wait, and when a filter has more messages to scan. */
   readonly isIdle?: boolean;
+  /** Set for a claim of an ordered group, except by an older server. */
+  readonly ordering?: string | undefined;
 }
 
 /** `{"claim":"…","deadline":…,"member":"…","messages":[…],"committed":4,"poll_after_ms":0}` */
@@ -67,6 +69,7 @@ export function decodeReceived(bytes: Uint8Array): Received {
       messages,
       gap: gap === undefined ? undefined : parseGap(gap),
       isIdle: Number(textOf(bytes, fields.get('poll_after_ms'))) > 0,
+      ordering: stringOf(bytes, fields.get('ordering')),
     };
   });
 }

@@ -3,17 +3,18 @@ import { type Claim, HeldClaim } from './claim.ts';
 import { askGroup, type GroupPlace } from './group-request.ts';
 import { parseTerms, type Terms } from './group-settings.ts';
 import { Handlers } from './handlers.ts';
-import { leave, Member, type MemberOptions } from './member.ts';
+import { type ClaimOptions, leave, Member, type MemberOptions } from './member.ts';
 import { normalize, rejectNull } from './options.ts';
 import type { Gap } from './page.ts';
 import type { PushSource } from './pushed-call.ts';
 import { type Reading, reading } from './reading.ts';
-import { drawName, receive, warnOfGap } from './receive.ts';
+import { drawName, receive, termsOfClaim, warnOfGap } from './receive.ts';
 import { checkClaimed, type Schema, validMessages } from './schema.ts';
-import type { Handler, HandlerOptions } from './work.ts';
+import { type Handler, type HandlerOptions, rejectFailureSetting } from './work.ts';
 import { type StopOptions, WorkStop } from './work-stop.ts';
 
-export interface ReceiveOptions extends Pick<MemberOptions, 'max' | 'lease' | 'onGap' | 'signal'> {
+export interface ReceiveOptions
+  extends Pick<ClaimOptions, 'max' | 'keepsOrder' | 'lease' | 'onGap' | 'signal'> {
   /** Required in `single_active` mode. */
   readonly member?: string;
   /** How long to wait for the first message: 0 by default, 20 at most. */
@@ -42,6 +43,7 @@ export class Receiver<Payload = unknown> extends Handlers<Payload> {
   ): Promise<void> {
     const validating = this.validating(handler, 'work');
     const settings = normalize.work(options, this.#context.warn);
+    rejectFailureSetting(settings.onFailure);
     const stop = new WorkStop(this.#context.retrying.timer, settings);
     const { polling } = this.#context;
     // Only a receive that does not wait can report that nothing is available.
@@ -50,7 +52,7 @@ export class Receiver<Payload = unknown> extends Handlers<Payload> {
         ? { ...this.#context, polling: { ...polling, isShort: () => true } }
         : this.#context;
     try {
-      await new Member(place, { ...settings, signal: stop.signal }).work(
+      await new Member(place, { ...settings, keepsOrder: true, signal: stop.signal }).work(
         validating,
         settings,
         stop,
@@ -64,7 +66,7 @@ export class Receiver<Payload = unknown> extends Handlers<Payload> {
    * Yields claims until the signal aborts. Requesting the next claim acknowledges the previous one, except for nacked
    * messages; breaking out of the loop does not.
    */
-  claims(options: MemberOptions = {}): Reading<Claim<Payload>> {
+  claims(options: ClaimOptions = {}): Reading<Claim<Payload>> {
     return reading(normalize.claims(options, this.#context.warn), (bound) =>
       this.#validClaims(new Member(this.#context, bound).claims()),
     );
@@ -72,15 +74,14 @@ export class Receiver<Payload = unknown> extends Handlers<Payload> {
 
   /** Receives one claim, which must be settled before its lease expires. Undefined if no message is available. With a schema, it omits the invalid messages. */
   async receive(options: ReceiveOptions = {}): Promise<Claim<Payload> | undefined> {
-    this.terms ??= await askGroup(
-      this.#context,
-      { method: 'GET', signal: rejectNull(options).signal },
-      parseTerms,
-    );
+    const loadTerms = (): Promise<Terms> =>
+      askGroup(this.#context, { method: 'GET', signal: rejectNull(options).signal }, parseTerms);
+    this.terms ??= await loadTerms();
     const terms = this.terms;
     const {
       member,
       max,
+      keepsOrder,
       waitSeconds = 0,
       signal,
       lease,
@@ -95,12 +96,16 @@ export class Receiver<Payload = unknown> extends Handlers<Payload> {
       requestId,
       lease,
       leaseMs: terms.leaseMs,
+      keepsOrder: terms.isStreamOrdered && keepsOrder,
     };
-    const { token, messages, gap } = await receive(this.#context, requested);
+    const received = await receive(this.#context, requested);
+    const { token, messages, gap } = received;
     if (gap !== undefined) onGap(gap);
-    return token === undefined
-      ? undefined
-      : await this.#valid(new HeldClaim(this.#context, { token, messages }, terms));
+    if (token === undefined) return undefined;
+    const current = await termsOfClaim(received, terms, loadTerms);
+    // An update may have cleared the cache meanwhile.
+    if (this.terms === terms) this.terms = current;
+    return await this.#valid(new HeldClaim(this.#context, { token, messages }, current));
   }
 
   /** Releases the member's messages for immediate redelivery. A group does not count that as a failure. */

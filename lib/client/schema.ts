@@ -9,6 +9,7 @@ import { type GroupPlace, ignored } from './group-request.ts';
 import { Message } from './message.ts';
 import { InvalidPayload, type Nack, rejectionOf } from './nack.ts';
 import { type Warn, warnOnConsole, warnOnce } from './options.ts';
+import { isSequential } from './order.ts';
 import { type OutgoingMessage, prepareMessage } from './outgoing-message.ts';
 import type { DeliveredMessage } from './received.ts';
 import { type Issue, keysOf, type Result, validateStored } from './stored-dates.ts';
@@ -249,10 +250,14 @@ export async function validMessages(
   check: (message: DeliveredMessage) => Promise<Nack | undefined>,
 ): Promise<Claim> {
   for (const message of claim.messages) {
-    // With key ordering, an earlier nack has returned the later messages of its key.
+    // An earlier failure has returned its successors.
     if (!claim.isOpen(message)) continue;
     const rejection = await check(message).then((nack) => nack && rejectionOf(nack), rejectionOf);
-    if (rejection) await claim.fail([message], rejection);
+    if (!rejection) continue;
+    await claim.fail([message], rejection);
+    // A single active member gets the retry first, but its nack returns no other message.
+    if (isSequential(claim) && !rejection.terminal)
+      await claim.release(claim.messages.slice(claim.messages.indexOf(message)));
   }
   return {
     messages: claim.messages.filter(claim.isOpen),

@@ -1,11 +1,13 @@
 /**
- * Runs a handler over a claim's messages with bounded concurrency, nacking failures immediately. With key ordering, a
- * message waits for its predecessor and is returned if that one fails.
+ * Runs a handler over a claim's messages with bounded concurrency, nacking failures immediately. An ordered
+ * message waits for its predecessor, and does not start unless that one succeeded (SPEC LR17).
  */
 import type { HeldClaim } from './claim.ts';
+import { invalid } from './client-error.ts';
 import { type GroupPlace, ignored } from './group-request.ts';
 import { Nack, type Rejection, rejectionOf } from './nack.ts';
 import { warnOnConsole } from './options.ts';
+import { isSequential, type Order, orderKeyOf } from './order.ts';
 import type { DeliveredMessage } from './received.ts';
 import { Slots } from './slots.ts';
 
@@ -19,7 +21,7 @@ export type Handler<Payload = unknown> = (
 ) => unknown;
 
 export interface HandlerOptions {
-  /** Messages that are handled at the same time, 1 by default. */
+  /** Messages that are handled at the same time, 1 by default. Under stream order, at most one of each partition. */
   readonly concurrency?: number;
   /** Called when the handler throws. By default, errors other than `Nack` become warnings. */
   readonly onFailure?: (error: unknown, message: DeliveredMessage) => void;
@@ -33,14 +35,25 @@ interface WorkOptions extends HandlerOptions {
   readonly onSuccess?: (message: DeliveredMessage) => void;
   /** Called after each handler, whatever its outcome. */
   readonly onFinished?: () => void;
-  /** Asked before each message. */
+  /** Asked before each message, until it returns false. */
   readonly mayStart?: () => boolean;
+  /** Sequential messages wait for this. */
+  readonly after?: Promise<void> | undefined;
 }
 
 /** A held claim, or the messages of a push call. */
-interface Batch extends Pick<HeldClaim, 'messages' | 'isOrdered' | 'signal'> {
+interface Batch extends Order, Pick<HeldClaim, 'messages' | 'signal'> {
   fail(...failure: Parameters<HeldClaim['fail']>): Promise<unknown>;
   keep(...kept: Parameters<HeldClaim['keep']>): unknown;
+}
+
+/** A group has a setting of the same name, which would have no effect here. */
+export function rejectFailureSetting(onFailure: unknown): void {
+  if (onFailure !== 'hold' && onFailure !== 'continue') return;
+  throw invalid(
+    'onFailure',
+    `a handler's onFailure must be a function; '${onFailure}' is a setting of the group, as in group.update({ onFailure: '${onFailure}' })`,
+  );
 }
 
 /** The default of `onFailure`. */
@@ -78,15 +91,9 @@ class ClaimWork {
 
   async run(): Promise<void> {
     const { concurrency, slots = new Slots(concurrency) } = this.#options;
-    let unfinished = this.#claim.messages.length;
-    const running = this.#claim.messages.map(async (message) => {
-      await slots.acquire();
-      try {
-        await this.#inOrder(message);
-      } finally {
-        if (--unfinished > 0) slots.release();
-      }
-    });
+    const running = isSequential(this.#claim, concurrency)
+      ? [this.#runInSequence(slots)]
+      : this.#runConcurrently(slots);
     await Promise.allSettled(running);
     try {
       await this.#failures.flushed();
@@ -98,9 +105,36 @@ class ClaimWork {
     await Promise.all(running);
   }
 
+  /** Takes one slot for all messages, which leaves the others to other partitions. */
+  async #runInSequence(slots: Slots): Promise<void> {
+    await slots.acquire();
+    await this.#options.after;
+    const waiting = this.#claim.messages.values();
+    try {
+      for (const message of waiting) {
+        await this.#handle(message);
+        if (this.#failed.length > 0) break;
+      }
+    } finally {
+      this.#unstarted.push(...waiting);
+    }
+  }
+
+  #runConcurrently(slots: Slots): Promise<void>[] {
+    let unfinished = this.#claim.messages.length;
+    return this.#claim.messages.map(async (message) => {
+      await slots.acquire();
+      try {
+        await this.#inOrder(message);
+      } finally {
+        if (--unfinished > 0) slots.release();
+      }
+    });
+  }
+
   #inOrder(message: DeliveredMessage): Promise<void> {
-    const { key } = message;
-    if (!this.#claim.isOrdered || key === undefined) return this.#handle(message);
+    const key = orderKeyOf(this.#claim, message);
+    if (key === undefined) return this.#handle(message);
     const before = this.#lastOfKey.get(key) ?? Promise.resolve();
     const work = before.then(async () => {
       if (!this.#failedKeys.has(key)) await this.#handle(message);
@@ -111,8 +145,8 @@ class ClaimWork {
 
   async #handle(message: DeliveredMessage): Promise<void> {
     const { signal } = this.#claim;
-    const isLate = this.#options.mayStart?.() === false;
-    if (this.#isStopped || isLate || signal.aborted || this.#options.signal?.aborted) {
+    this.#isStopped ||= this.#options.mayStart?.() === false;
+    if (this.#isStopped || signal.aborted || this.#options.signal?.aborted) {
       this.#unstarted.push(message);
       return;
     }

@@ -26,7 +26,8 @@ export async function receive(
   { max, wait = 0, ack }: Options,
 ): Promise<void> {
   const member = `cli-${randomUUID()}`;
-  const claim = await source.receive({ member, max, waitSeconds: Math.ceil(wait / 1_000) });
+  const waitSeconds = Math.ceil(wait / 1_000);
+  const claim = await source.receive({ member, max, waitSeconds, keepsOrder: true });
   if (claim) await context.write(messageLines(context, claim.messages), true);
   const isSettled = await (ack ? claim?.ack() : claim?.release());
   // A member that stayed would keep a single active worker waiting for a whole lease.
