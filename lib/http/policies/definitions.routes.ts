@@ -196,8 +196,7 @@ export const definitionRoutes: readonly Route[] = [
       checkDialect(parsed, request);
       checkSchedules(parsed, request);
       checkPolicies(parsed, request);
-      for (const group of parsed.groups)
-        request.warnings.addAll(await checkGroupFilter(components, group));
+      request.warnings.addAll(await checkGroupFilter(components, ...parsed.groups));
       checkDelayedWindows(parsed, request.warnings);
       const digest = digestOf(body, dialect ? [vhost, dialect] : [vhost]);
       const { done, total, deadEnds, stillPaused, ...result } = await importDefinitions(
