@@ -20,13 +20,24 @@ export function warnOnce(warn: Warn, message: string, cause = message): void {
   warn(message);
 }
 
-/** JSON turns `Infinity` and `NaN` into null, which the service takes for a default or for no limit. */
+/** The paths inside the filter of a read, a group, or a group's definition. */
+const IN_FILTER = /^(?:definitions\.)?(?:groups\.\d+\.)?filter\./;
+
+/**
+ * JSON turns `Infinity` and `NaN` into null, which the service takes for a default or for no limit. It also loses
+ * `undefined`, which changes the meaning of a filter (SPEC F12).
+ */
 export function warnOfNonFinite(fields: object, warn: Warn = warnOnConsole): void {
   const paths = new Map([[fields, '']]);
   for (const [parent, path] of paths) {
     for (const [name, value] of Object.entries(Object(parent))) {
       if (typeof value === 'object' && value !== null && !paths.has(value))
         paths.set(value, `${path}${name}.`);
+      if (value === undefined && IN_FILTER.test(path))
+        warnOnce(
+          warn,
+          `${path}${name} is undefined, which JSON omits or turns into null, so the filter can select unintended messages; pass a value, or leave it out`,
+        );
       if (typeof value !== 'number' || Number.isFinite(value)) continue;
       warnOnce(
         warn,
