@@ -23,7 +23,7 @@ import {
   EXPORTED_ONE_OFFS_MAX,
   exportSchedules,
 } from '../../services/policies/schedule-definitions.ts';
-import { checkGroupFilter } from '../../services/shared/check-filter.ts';
+import { checkGroupFilters } from '../../services/shared/check-filter.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { paced } from '../../services/shared/paced.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
@@ -196,7 +196,7 @@ export const definitionRoutes: readonly Route[] = [
       checkDialect(parsed, request);
       checkSchedules(parsed, request);
       checkPolicies(parsed, request);
-      request.warnings.addAll(await checkGroupFilter(components, ...parsed.groups));
+      request.warnings.addAll(await checkGroupFilters(components, parsed.groups));
       checkDelayedWindows(parsed, request.warnings);
       const digest = digestOf(body, dialect ? [vhost, dialect] : [vhost]);
       const { done, total, deadEnds, stillPaused, ...result } = await importDefinitions(

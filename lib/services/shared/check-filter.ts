@@ -22,10 +22,17 @@ export async function checkFilter(
   return warningsOf(parsed, await layout.writable(LAYOUT_OF.filterLists));
 }
 
+export function checkGroupFilter(
+  components: Pick<Components, 'layout' | 'clock'>,
+  group: FilteredGroup,
+): Promise<FilterWarning[]> {
+  return checkGroupFilters(components, [group]);
+}
+
 /** Paced, because an import can have megabytes of filters. */
-export async function checkGroupFilter(
+export async function checkGroupFilters(
   { layout, clock }: Pick<Components, 'layout' | 'clock'>,
-  ...groups: readonly FilteredGroup[]
+  groups: readonly FilteredGroup[]
 ): Promise<FilterWarning[]> {
   if (groups.every(({ settings }) => settings.filter.text === undefined)) return [];
   return await paced(clock, groupWarnings(groups, await layout.writable(LAYOUT_OF.filterLists)));
