@@ -1,5 +1,6 @@
 /** Client timers that never wait for real time. */
 import type { Timer } from '../../../lib/client/timer.ts';
+import type { ManualClock } from '../manual-clock.ts';
 
 /** Separates back-off, `Retry-After` and linger (shorter) from response timeouts (longer). */
 const PATIENCE_MS_MIN = 20_000;
@@ -46,4 +47,9 @@ export function createManualTimer(): ManualTimer {
       wait.run();
     },
   };
+}
+
+/** Runs on the API's clock, so that the client and the service agree about leases and timeouts. */
+export function timerOf(clock: ManualClock): Timer {
+  return { now: () => clock.elapsedMs(), after: (ms, run) => clock.alarm(ms, run) };
 }
