@@ -89,15 +89,6 @@ export function planCall(before: PushStatus, call: EndedCall): CallPlan {
   return { ...plan, status: { ...plan.status, refused } };
 }
 
-/**
- * Under stream order, how many calls of one message must declare `keepsOrder` before the next batch. A batch that got
- * no such response is repeated one by one, which also finds the message that failed it (SPEC PU22).
- */
-export function singleCallsAfter(before: number, { result, sent }: EndedCall): number {
-  if (result.kind === 'done' && result.keepsOrder) return Math.max(before - 1, 0);
-  return Math.max(before, result.kind === 'unavailable' && !mayBeCrash(result) ? 1 : sent.length);
-}
-
 /** The status shows the type of the first listed error. */
 function errorOf(result: CallResult): CallResult['error'] {
   const typed = result.kind === 'done' && result.failures.find(({ errorType }) => errorType);
@@ -305,12 +296,14 @@ function planSettlements(
   const { sent } = call;
   if (listed.length === 0) return [{ offsets: sent.map(({ offset }) => offset) }];
   const failures = new Map(listed.map((one) => [one.offset, one]));
+  // A call that fails as a whole does not name its cause, so all of it is nacked, and then split (SPEC PU9).
+  const endsAtFailure = call.settings.ordering === 'stream' && call.result.kind === 'done';
   const failedKeys = new Set<string | undefined>();
   const acknowledged: number[] = [];
   const rejected: Rejected[] = [];
   for (const message of sent) {
     const { offset } = message;
-    const key = call.settings.ordering === 'stream' ? STREAM_KEY : message.key;
+    const key = endsAtFailure ? STREAM_KEY : message.key;
     // The nack of an earlier message returns the rest of its key (SPEC S13).
     if (key !== undefined && failedKeys.has(key)) continue;
     const failure = failures.get(offset);

@@ -12,7 +12,6 @@ import {
   NONSTANDARD,
   planCall,
   planPostponement,
-  singleCallsAfter,
 } from '../../core/push/plan-push.ts';
 import type { StoredTarget } from '../../ports/push.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
@@ -32,11 +31,12 @@ export class TargetState {
   readonly reference: GroupReference;
   entry: StoredTarget['entry'];
   status: PushStatus;
+  /** As the latest response declared. Under stream order, only then may a call have several messages (SPEC PU22). */
+  keepsOrder = false;
   readonly #dependencies: StateDependencies;
   #stored: PushStatus;
   #saving: Promise<void> = Promise.resolve();
   #loggedMs = 0;
-  #singleCalls = 1;
 
   constructor(
     dependencies: StateDependencies,
@@ -52,14 +52,9 @@ export class TargetState {
 
   adopt({ entry, status }: StoredTarget): void {
     this.entry = entry;
-    this.#singleCalls = 1;
+    this.keepsOrder = false;
     this.status = statusAsOf(status, this.#dependencies.components.clock.nowMs());
     this.#stored = status;
-  }
-
-  /** Whether a call under stream order may have several messages (SPEC PU22). */
-  get keepsOrder(): boolean {
-    return this.#singleCalls === 0;
   }
 
   get isSaved(): boolean {
@@ -86,7 +81,7 @@ export class TargetState {
   record(call: EndedCall, { revision }: StoredTarget['entry']): CallPlan {
     // The result says nothing about a target that has been replaced since.
     if (revision !== this.entry.revision) return planCall({}, call);
-    this.#singleCalls = singleCallsAfter(this.#singleCalls, call);
+    this.keepsOrder = call.result.kind === 'done' && call.result.keepsOrder === true;
     // The result of a call that spans a step of the clock would replace the times that show the step (SPEC CL3).
     const startMs = Math.min(call.startMs, call.nowMs);
     const plan = planCall(statusAsOf(this.status, call.nowMs), { ...call, startMs });

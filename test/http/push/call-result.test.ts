@@ -4,6 +4,7 @@ import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { reportedResult } from '../../../lib/http/push/failure-report.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { callerOf, callOf, endpoint, NEVER, SECRET, sendJson } from '../../support/push/calls.ts';
 
@@ -284,4 +285,14 @@ describe('a function', () => {
       received: [],
     });
   });
+});
+
+test.for([
+  ['{"batchItemFailures":[],"keepsOrder":true}', true],
+  ['{"keeps_order":true}', true],
+  ['{"batchItemFailures":[]}', undefined],
+  ['{"keepsOrder":"false"}', undefined],
+  ['{"echo":{"keepsOrder":true}}', undefined],
+])('PU22: whether %s declares that the target keeps stream order', ([text, expected]) => {
+  expect(reportedResult(text, { ordering: 'stream', idPrefix: 'g-0-' }).keepsOrder).toBe(expected);
 });
