@@ -133,14 +133,20 @@ function definitionOf({ definition = {} }: Fields): Fields {
 
 function tightenedFields(live: Fields, restored: Fields): string[] {
   return Object.entries(RANKS)
-    .filter(([field, rank]) => rank(restored[field]) < rank(live[field]))
+    .filter(([field, rank]) => rank(effective(restored, field)) < rank(effective(live, field)))
     .map(([field]) => field);
+}
+
+/** Stream order and a hold imply `retain_retries`. */
+function effective(entry: Fields, field: string): unknown {
+  const isImplied = entry['ordering'] === 'stream' || entry['on_failure'] === 'hold';
+  return field === 'retain_retries' && isImplied ? true : entry[field];
 }
 
 function withValuesOf(live: Fields, fields: readonly string[], entry: Fields): Fields {
   const values = Object.entries({
     ...entry,
-    ...Object.fromEntries(fields.map((field) => [field, live[field]])),
+    ...Object.fromEntries(fields.map((field) => [field, effective(live, field)])),
   });
   return Object.fromEntries(values.filter(([, value]) => value !== undefined));
 }

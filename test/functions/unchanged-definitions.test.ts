@@ -255,6 +255,19 @@ test.for([
   expect(restored[section][0]).toEqual({ ...deployed[section][0], [other]: undefined });
 });
 
+test('CDK3: a rollback of a hold keeps the messages that waited behind it from retention', async () => {
+  await using stack = createStack();
+  const of = (fields) => ({
+    streams: [{ name: 's' }],
+    groups: [{ stream: 's', name: 'g', ordering: 'key', ...fields }],
+  });
+  await stack.create(of());
+
+  const { restored } = await rolledBack(stack, of(), of({ on_failure: 'hold' }));
+
+  expect(restored.groups).toEqual(of({ retain_retries: true }).groups);
+});
+
 test.for(['policies', 'operator_policies'])(
   'CDK3: a rollback of %s restores only what removes no message',
   async (section) => {
