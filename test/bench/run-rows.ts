@@ -17,6 +17,7 @@ import { measureGroupGrowth } from './rows/group-growth.ts';
 import { measureGroups } from './rows/groups.ts';
 import { measureIdempotency } from './rows/idempotency.ts';
 import { latencyTrial } from './rows/latency.ts';
+import { measureProjections } from './rows/projections.ts';
 import { measureReadsBeside } from './rows/reads-beside-publishes.ts';
 import { measureRetention } from './rows/retention.ts';
 import { singlesTrial } from './rows/singles.ts';
@@ -122,6 +123,10 @@ function* steps(field: Field, options: RunOptions): Generator<Step | OwnStep | C
         messages: options.history,
         progress: options.progress,
       }),
+  };
+  yield {
+    row: `projections of ${options.catchUp} messages of 256 B`,
+    runOwn: (place) => measureProjections({ ...place, messages: options.catchUp }),
   };
   yield {
     row: `trace: one key among ${options.catchUp} packed messages of 256 B`,

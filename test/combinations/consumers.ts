@@ -32,12 +32,13 @@ const AMQP_ACK_DELAY_MS = 20;
 /** SPEC PU7. */
 function pushAckDelayMs(settings: Row): number {
   if (settings.single_active_consumer || settings.mode === 'single_active') return 0;
-  return settings.ordering === 'key' || settings.max_in_flight_per_key ? 20 : 200;
+  return ['key', 'stream'].includes(settings.ordering) || settings.max_in_flight_per_key ? 20 : 200;
 }
 
 function receive({ ledger, log }: Context, consumer: string, texts: string[]): string[] {
   const ids = texts.map((text) => text.trim());
   log(`${consumer} delivery`, ids);
+  ledger.checkOrder(ids);
   for (const id of ids) ledger.deliver(id);
   return ids;
 }
@@ -46,11 +47,11 @@ function work({ server, chance, isHealthy }: Context): Promise<void> {
   return server.time.sleep(isHealthy ? 0 : pick(chance, [0, 0, 70, 900]));
 }
 
-/** A failure may take the later messages of its key with it, so those are only returned (SPEC S13). */
+/** A failure may take its successors with it, so those are only returned (SPEC S13, S24). */
 function judge({ kind, ledger, chance, isHealthy }: Context, ids: string[], failures: Verdict[]) {
   const failedKeys = new Set();
   return ids.map((id): Verdict => {
-    const { key } = ledger.entry(id).message;
+    const key = ledger.settings.ordering === 'stream' ? 'all' : ledger.entry(id).message.key;
     if (kind === 'group' && key && failedKeys.has(key)) return 'return';
     if (isHealthy || chance.percent(35)) return 'ack';
     failedKeys.add(key);
@@ -75,7 +76,12 @@ function consumeByHttp(context: Context) {
   const { signal } = stop;
   const poll = async (member: string) => {
     while (!signal.aborted) {
-      const body = { member, max: pick(chance, [1, 3, 10]), wait: '20s' };
+      const body = {
+        member,
+        max: pick(chance, [1, 3, 10]),
+        wait: '20s',
+        keeps_order: member !== 'b',
+      };
       const response = await server.call(`POST ${path}/receive`, { body, signal });
       assert(response.status === 200, response.text);
       if (response.json().claim) await handleClaim(context, response.json());
@@ -155,7 +161,8 @@ async function consumeByAmqp(context: Context) {
 function trackSharedClaims(context: Context) {
   const unordered = new Set<string>();
   return (ids: string[]) => {
-    const isOrdered = context.ledger.settings.ordering === 'key';
+    const ordering = context.ledger.settings.ordering ?? 'none';
+    const isOrdered = ordering !== 'none';
     for (const id of ids) {
       if (!isOrdered) unordered.add(id);
       else if (unordered.delete(id)) settle(context, id, { verdict: 'return' });
@@ -202,7 +209,7 @@ async function consumeByPush(context: Context) {
     const failures = verdicts.flatMap((verdict, at) =>
       verdict === 'ack' ? [] : { offset: offsets[at], ...reports[verdict] },
     );
-    return { kind: 'done', failures };
+    return { kind: 'done', failures, keepsOrder: true };
   };
   server.endpoints.set(target.url, (call) =>
     respond(call).catch((error) => {

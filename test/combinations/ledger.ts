@@ -37,6 +37,8 @@ interface Entry {
   /** Whether a filter that was in force selects it, and whether one does not. */
   mayArrive: boolean;
   mayBeSkipped: boolean;
+  /** It was redriven after its successors may have been claimed. */
+  isLate?: boolean;
 }
 
 export class Ledger {
@@ -49,6 +51,8 @@ export class Ledger {
   /** The messages that were last delivered under the current limit per key. */
   readonly #limited = new Set<Entry>();
   #limitedFromMs = 0;
+  /** Messages that entered before this time may have been claimed under another order. */
+  #orderedFromMs = 0;
   /** Whether the queue has lacked a dead-letter exchange since the last balance. */
   #mayDrop = false;
   #pausedUntilMs = 0;
@@ -85,6 +89,9 @@ export class Ledger {
       this.#limited.clear();
       this.#limitedFromMs = this.#clock.nowMs() + CLAIMED_AHEAD_MS;
     }
+    const changes = (field: string) => this.settings && this.settings[field] !== settings[field];
+    if (changes('ordering') || changes('on_failure'))
+      this.#orderedFromMs = this.#clock.nowMs() + CLAIMED_AHEAD_MS;
     this.settings = settings;
     this.#mayDrop ||= this.#drops;
     for (const entry of this.open) this.#applySettings(entry);
@@ -106,7 +113,9 @@ export class Ledger {
 
   revive(id: string): void {
     const { properties: _, ...message } = this.#move(id, ['dead'], 'waiting').message;
+    const isLate = this.settings.on_failure !== 'hold' || this.#orderedFromMs > 0;
     this.#enter(message, this.#clock.nowMs());
+    this.entry(id).isLate = isLate;
     if (this.#clock.nowMs() <= this.#growsUntilMs) this.#allowEviction();
   }
 
@@ -121,6 +130,30 @@ export class Ledger {
     this.#delivered.add(id);
     entry.mayBeSkipped = false;
     this.#checkKeyLimit(entry);
+  }
+
+  /** Each predecessor is in the same batch or finished. Only without hold may it be dead (SPEC S13, S24, S25). */
+  checkOrder(ids: string[]): void {
+    const { ordering, on_failure } = this.settings;
+    if (this.#clock.nowMs() < this.#orderedFromMs) return;
+    const blocks = (entry: Entry) =>
+      !['acknowledged', 'gone'].includes(entry.state) &&
+      !entry.mayBeSkipped &&
+      entry.enteredMs >= this.#orderedFromMs &&
+      !entry.isLate &&
+      (on_failure === 'hold' || entry.causes.size === 0);
+    for (const id of ids) {
+      const { key } = this.entry(id).message;
+      for (const [earlierId, earlier] of this.#entries) {
+        if (earlierId === id) break;
+        const precedes =
+          ordering === 'stream' || (ordering === 'key' && key && earlier.message.key === key);
+        assert(
+          !precedes || ids.includes(earlierId) || !blocks(earlier),
+          `${id} overtook ${earlierId}`,
+        );
+      }
+    }
   }
 
   #checkKeyLimit(entry: Entry): void {

@@ -74,6 +74,7 @@ export class Run implements Context {
         await this.#pass(pick(this.chance, [0, 0, 0, 30, 400, 4_000]));
       }
       await this.#drain();
+      await this.#releaseHeld();
       await this.#audit();
     }
   }
@@ -231,6 +232,17 @@ export class Run implements Context {
     // The last acknowledgement may wait to share a write.
     await this.#pass(200);
     this.isHealthy = false;
+  }
+
+  async #releaseHeld(): Promise<void> {
+    while (
+      this.ledger.settings.on_failure === 'hold' &&
+      (await this.#readDeadInGroup()).length > 0
+    ) {
+      this.isHealthy = true;
+      await this.#redriveGroup();
+      await this.#drain();
+    }
   }
 
   async #audit(): Promise<void> {

@@ -6,6 +6,7 @@
 
 import { STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
 import type { Result } from '../results.ts';
+import { PROJECTION_ROWS } from '../rows/projections.ts';
 import { ACCOUNT_ROWS } from './account-rows.ts';
 import { measureBare } from './bare-rows.ts';
 import { DEDUPLICATED_ROWS } from './deduplicated-rows.ts';
@@ -100,6 +101,7 @@ function* steps(options: RowOptions): Generator<Step> {
     ...FLEET_ROWS,
     ...SCHEDULE_ROWS,
     ...PUSH_ROWS,
+    ...PROJECTION_ROWS,
     ...SINGLE_ROWS,
     ...MQTT_ROWS,
     ...(options.seconds >= FLEET_SECONDS && {

@@ -1,4 +1,4 @@
-/** Lets a single active member overtake an available message (SPEC S16, PROTOCOL R15). */
+/** Lets a member overtake a message that must come first (SPEC S16, S24, S25, PROTOCOL R15). */
 import type { Mutation } from './mutation.ts';
 
 const RECEIVE = 'lib/core/groups/plan-receive.ts';
@@ -81,5 +81,57 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
     scenario: 'handing-over',
     seedsMax: 500,
     patches: [{ file: RECEIVE, find: 'Math.min(deadlineMs, REVOKED_MS)', replace: 'deadlineMs' }],
+  },
+  {
+    name: 'claim-despite-redrive',
+    what: 'claims from open and dead rows that were read on either side of a redrive',
+    scenario: 'held-keys',
+    seedsMax: 200,
+    patches: [
+      {
+        file: 'lib/services/groups/receive/receive-batcher.ts',
+        find: ' || isHolding({ settings, state })',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'held-rows-cached',
+    what: 'keeps the cached dead rows after a death or redrive',
+    scenario: 'held-keys',
+    seedsMax: 200,
+    patches: [
+      {
+        file: 'lib/services/groups/open-rows.ts',
+        find: 'touchesDead(rows) ? undefined : cached.held',
+        replace: 'cached.held',
+      },
+    ],
+  },
+  {
+    name: 'claim-beside-death',
+    what: 'claims successors in the write that makes an expired message dead',
+    scenario: 'held-stream',
+    seedsMax: 200,
+    patches: [
+      {
+        file: 'lib/core/groups/plan-receive.ts',
+        find: ' || (isHolding(view) && view.held === undefined)',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'second-claim-in-stream',
+    what: 'claims under stream order while another claim is open',
+    scenario: 'held-stream',
+    seedsMax: 200,
+    patches: [
+      {
+        file: 'lib/core/groups/next-messages.ts',
+        find: 'view.state.claims.size > expiredClaims(view).length',
+        replace: 'false',
+      },
+    ],
   },
 ];

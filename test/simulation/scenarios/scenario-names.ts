@@ -88,6 +88,8 @@ export const SCENARIO_NAMES = [
   'crashing-queue',
   'crashing-group',
   'crashing-partitions',
+  'held-keys',
+  'held-stream',
   'pushing',
   'push-refused',
   'push-keys',
