@@ -144,6 +144,7 @@ export function deathReasonOf(row: DeliveryRow, policy: RetryPolicy): DeathReaso
     return DEATH_REASONS.find((reason) => reason === row.reason) ?? 'delivery_limit';
   const isLimit =
     row.reason === REASONS.delayLimit ||
+    causeOf(row.reason) === REASONS.deliveryLimit ||
     (causeOf(row.reason) !== REASONS.rejected && isLastFailure(row, policy));
   return isLimit ? 'delivery_limit' : 'rejected';
 }
