@@ -404,6 +404,30 @@ function testFixture(fixture) {
   test('keeps the turnover of a cache', async () => {
     expect((await api.components.log.tail('turning')).turnover).toMatchObject({ number: 3 });
   });
+
+  if (format < 14) return;
+
+  const projections = 'streams/accounts/groups';
+
+  test('selects by a list of header values', async () => {
+    expect(await drain(`${projections}/listed`)).toEqual(['a0', 'a2']);
+  });
+
+  test('keeps stream order during a backoff', async () => {
+    expect(await drain(`${projections}/ordered`)).toEqual([]);
+    await api.clock.advance(HOUR_MS);
+    expect(await drain(`${projections}/ordered`)).toEqual(['a0', 'b0', 'a1', 'b1', 'a2']);
+  });
+
+  test.each([
+    ['held-stream', [], ['a0', 'b0', 'a1', 'b1', 'a2']],
+    ['held-key', ['b1'], ['a0', 'a1', 'a2']],
+  ])('continues %s behind its dead message only after a redrive', async (name, free, held) => {
+    await api.clock.advance(HOUR_MS);
+    expect(await drain(`${projections}/${name}`)).toEqual(free);
+    await call(`POST ${projections}/${name}/redrive`, {});
+    expect(await drain(`${projections}/${name}`)).toEqual(held);
+  });
 }
 
 describe('the embedded schema', () => {

@@ -405,6 +405,32 @@ async function writeSuperStreamExchange(call) {
   return ['exchanges/routed', 'streams/routed-1/messages?from=first'];
 }
 
+/** The first message awaits a retry in one group, and is dead in the two that hold. */
+async function writeProjections(call) {
+  const groups = 'streams/accounts/groups';
+  const messages = ['a0', 'b0', 'a1', 'b1', 'a2'].map((text) => ({
+    text,
+    key: text[0],
+    headers: { tenant: text[0], type: ['Opened', 'Paid', 'Closed'][text[1]] },
+  }));
+  await call('POST streams/accounts/messages?create=true', { messages });
+  await call(`PUT ${groups}/listed`, { filter: { tenant: 'a', type: ['Opened', 'Closed'] } });
+  const paths = [`${groups}/listed`];
+  for (const [name, settings] of Object.entries({
+    ordered: { ordering: 'stream', backoff: { base: '1m' } },
+    'held-stream': { ordering: 'stream', on_failure: 'hold', max_attempts: 1 },
+    'held-key': { ordering: 'key', on_failure: 'hold', max_attempts: 1 },
+  })) {
+    const group = `${groups}/${name}`;
+    await call(`PUT ${group}`, settings);
+    const { claim } = await call(`POST ${group}/receive`, { max: 3, keeps_order: true });
+    await call(`POST ${group}/nack`, { claim, offsets: [0], reason: 'unknown type' });
+    if (settings.ordering === 'key') await call(`POST ${group}/ack`, { claim, offsets: [1] });
+    paths.push(group, `${group}/deliveries`);
+  }
+  return paths;
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -432,4 +458,5 @@ export const FEATURES = [
     ...(await writeSuperStreamExchange(call)),
     ...(await writeMqttGroup(call)),
   ],
+  writeProjections,
 ];

@@ -23,6 +23,13 @@ const BUILDS = [
 const MINUTE_MS = 60_000;
 /** More than a group's root holds, so that claims go to lanes. */
 const MEMBERS = 70;
+const LIST_FILTER = { filter: { type: ['Opened', 'Closed'] } };
+const LAYOUT_10_SETTINGS = [
+  { ordering: 'stream' },
+  { ordering: 'key', on_failure: 'hold' },
+  { filter: { type: ['Paid'] } },
+];
+const LISTED = 'streams/accounts/groups/listed';
 const missing = BUILDS.find(
   ({ commit }) => spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status !== 0,
 );
@@ -169,9 +176,9 @@ function testBeside({ commit, version }) {
     }
     return stored;
   }
-  const publishKey = () =>
+  const publishKey = (key = 'k') =>
     call(newer, 'POST streams/cache-100/messages', {
-      messages: [{ text: '', idempotency_key: 'k' }],
+      messages: [{ text: '', idempotency_key: key }],
     });
   const publishToPartition = () =>
     call(newer, 'POST exchanges/clicks/messages', { messages: [{ text: '', routing_key: '1' }] });
@@ -216,6 +223,21 @@ function testBeside({ commit, version }) {
       await expect(publishToPartition()).rejects.toThrow(/404 .*varve upgrade/);
       expect(await call(older, 'GET exchanges')).toMatchObject({ items: [] });
     });
+
+  test('U1 F13: stream order, holding and lists wait for the upgrade, and an older list gets a warning', async () => {
+    await call(older, 'PUT streams/accounts');
+    await call(older, `PUT ${LISTED}`, LIST_FILTER);
+    for (const settings of LAYOUT_10_SETTINGS)
+      for (const request of ['PUT streams/accounts/groups/new', `PATCH ${LISTED}`])
+        await expect(call(newer, request, settings)).rejects.toThrow(
+          /400 .*needs table layout 10.*varve upgrade/,
+        );
+
+    expect(await call(newer, `PATCH ${LISTED}`, { max_attempts: 9 })).toMatchObject({
+      warnings: [{ code: 'filter_needs_upgrade' }],
+    });
+    expect(await call(older, `GET ${LISTED}`)).toMatchObject({ settings: LIST_FILTER });
+  });
 
   test('U1: the layout decides on a feature, and a counted drop leaves the group usable', async () => {
     if (lacksFeature)
@@ -271,14 +293,19 @@ function testBeside({ commit, version }) {
     await expect(call(older, 'GET streams/upgrade')).rejects.toThrow('503');
     expect(await layout()).toMatchObject({ version: LAYOUT_VERSION, writable: version });
     if (lacksFeature) await expect(useFeature()).rejects.toThrow('available_at');
+    await expect(call(newer, `PUT ${LISTED}-2`, LIST_FILTER)).rejects.toThrow('available_at');
     await finish([newer]);
 
     await passTime(5 * MINUTE_MS);
     expect(await useFeature()).toMatchObject({ settings: { retain_retries: true } });
     expect(await layout()).toMatchObject({ writable: LAYOUT_VERSION, writable_at: null });
+    expect(await call(newer, `GET ${LISTED}`)).not.toHaveProperty('warnings');
+    for (const settings of LAYOUT_10_SETTINGS)
+      expect(await call(newer, `PATCH ${LISTED}`, settings)).toMatchObject({ settings });
+    await call(newer, 'PUT super-streams/clicks', { partitions: 2 });
     expect(await publishToPartition()).toMatchObject({ destinations: [{ stream: 'clicks-1' }] });
     expect(await storeValues([newer], [5, 1, 2, 3, 4, 5])).toBe(2);
-    expect([(await publishKey()).stored, (await publishKey()).stored]).toEqual([1, 0]);
+    expect([(await publishKey('new')).stored, (await publishKey('new')).stored]).toEqual([1, 0]);
     expect(await (await fetch(`${newer.url}/metrics`)).text()).toContain(
       `varve_aws_table_layout{kind="writable"} ${LAYOUT_VERSION}`,
     );
