@@ -3,11 +3,11 @@
 import type { Principal } from '../../core/access/permission.ts';
 import { explanationOf } from '../../core/groups/failure-reason.ts';
 import { groupFields } from '../../core/groups/parse-group.ts';
+import type { Start } from '../../core/log/position.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ErrorCounts } from '../../services/groups/count-errors.ts';
 import type { GroupDescription, GroupMember } from '../../services/groups/describe-group.ts';
 import type { Delivery } from '../../services/groups/list-deliveries.ts';
-import type { SeekResult } from '../../services/groups/seek-group.ts';
 import { serializeError } from '../push/push.schemas.ts';
 import { serializeGap } from '../read/page-response.ts';
 import { RawJson } from '../shared/response.ts';
@@ -32,7 +32,7 @@ export function serializeCounts({ lag, lagMs, ready, inflight, deferred, dead, d
   return { lag: { messages: lag, ms: lagMs }, ready, inflight, deferred, dead, dropped };
 }
 
-export function serializeSeek({ next, gap, clamped }: SeekResult) {
+export function serializeSeek({ offset: next, gap, clamped }: Start) {
   return { next, ...(gap && { gap: serializeGap(gap) }), ...(clamped && { clamped }) };
 }
 

@@ -6,6 +6,7 @@ import { groupSources } from '../../core/dead-letters/dead-end-sources.ts';
 import { retryWindowMs } from '../../core/groups/group.ts';
 import { retainsRetries } from '../../core/groups/retry-hold.ts';
 import { formatDuration } from '../../core/log/duration.ts';
+import { type Placement, placementWarnings } from '../../core/log/position-warnings.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { checkRoutes } from '../../services/dead-letters/check-routes.ts';
@@ -21,7 +22,6 @@ import type { Redriven } from '../../services/groups/redrive-group.ts';
 import { checkGroupFilter } from '../../services/shared/check-filter.ts';
 import type { LogError } from '../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
-import { isObject } from '../body/json-body.ts';
 import { SETTING_ERRORS } from '../openapi/operation.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import { jsonBody, parsedBody } from '../shared/control-body.ts';
@@ -49,9 +49,14 @@ export interface GroupTarget<Reference>
   streamOf?(reference: Reference): string;
 }
 
+interface SeekInput {
+  readonly to: GroupStart;
+  readonly onMoved: (placements: readonly Placement[]) => void;
+}
+
 export interface DeliveryTarget<Reference, Redrive, Query extends z.ZodObject>
   extends Target<Reference, 'seek' | 'redrive' | 'discard' | 'errors' | 'deliveries' | 'members'> {
-  readonly seek: JsonAction<Reference, GroupStart>;
+  readonly seek: JsonAction<Reference, SeekInput>;
   readonly redriveBody: BodyDefinition<Redrive>;
   readonly redrive: Action<Reference, Redrive & { readonly discards: boolean }, Redriven>;
   readonly deliveriesQuery: () => Query;
@@ -95,7 +100,7 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
       mayBeMissing: true,
       async handle({ principal, components, params, body, request }) {
         const reference = target.reference(params);
-        const { created, entry, clamped, deadLeftBehind } = await target.declare(
+        const { created, entry, placements, deadLeftBehind } = await target.declare(
           components,
           reference,
           {
@@ -103,14 +108,14 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
             principal,
           },
         );
-        request.warnings.checkPosition('start', body.start.from, clamped);
+        request.warnings.addAll(placementWarnings('start', placements, components.clock.nowMs()));
         checkRetries(request.warnings, entry);
         request.warnings.addAll(await checkGroupFilter(components, entry));
         const sources = groupSources(entry.settings, target.streamOf?.(reference));
         request.warnings.addDeadEnds(await checkRoutes(components, principal, sources));
         const value = hideSettings(principal, await target.entry.run(components, reference, entry));
         const start = {
-          ...(clamped && { clamped }),
+          ...(placements.some(({ clamped }) => clamped) && { clamped: true }),
           ...(deadLeftBehind !== undefined && { dead_left_behind: deadLeftBehind }),
         };
         return { created, value: Object.assign({}, value, start) };
@@ -185,7 +190,7 @@ export function deliveryRoutes<Reference, Redrive, Query extends z.ZodObject>(
       ...operationOf(
         target,
         'seek',
-        'Moves the group forwards or backwards. Open claims are lost (409 `claim_lost`). Failed messages from the new position on are delivered as new; earlier ones are unchanged.',
+        'Moves the group forwards or backwards. Open claims are lost (409 `claim_lost`). Failed messages from the new position on are delivered as new; earlier ones are unchanged. A position outside the stream moves the group to the nearer end, with a warning that names the offset that undoes it.',
       ),
       method: 'POST',
       path: subpath(target, 'seek'),
@@ -195,10 +200,13 @@ export function deliveryRoutes<Reference, Redrive, Query extends z.ZodObject>(
       errors: [...target.errors, 'invalid_offset'],
       example: { body: '{"from":"first"}' },
       async handle({ components, params, body, request }) {
-        const to = positionOf(body.from, 'from');
-        const result = await target.seek.run(components, target.reference(params), to);
-        request.warnings.checkPosition('from', to.from, isClamped(result));
-        return result;
+        return await target.seek.run(components, target.reference(params), {
+          to: positionOf(body.from, 'from'),
+          onMoved: (placements) =>
+            request.warnings.addAll(
+              placementWarnings('from', placements, components.clock.nowMs()),
+            ),
+        });
       },
     }),
     ...deadMessageRoutes(target),
@@ -303,11 +311,4 @@ function checkRetries(warnings: Warnings, { settings, outlastsMs }: DeclaredGrou
     'backoff',
     `backoff and max_attempts spread retries over ${formatDuration(retryWindowMs(settings))}, but the stream's max_age is ${formatDuration(outlastsMs)}, so retention can drop a message that awaits its retry; ${fix}, raise max_age or shorten backoff`,
   );
-}
-
-/** Whether a seek response reports `clamped` for the group or any of its partitions. */
-function isClamped(result: unknown): boolean {
-  if (!isObject(result)) return false;
-  const { clamped, partitions } = result;
-  return Array.isArray(partitions) ? partitions.some(isClamped) : clamped === true;
 }

@@ -117,9 +117,11 @@ export const streamGroupRoutes: readonly Route[] = [
     ReturnType<typeof deliveriesQuerySchema>
   >({
     ...target,
-    seek: returning(seekResult, async (components, reference, to) =>
-      serializeSeek(await seekGroup(components, reference, to)),
-    ),
+    seek: returning(seekResult, async (components, reference, { to, onMoved }) => {
+      const placement = await seekGroup(components, reference, to);
+      onMoved([placement]);
+      return serializeSeek(placement);
+    }),
     redriveBody: jsonBody(redriveSchema, {
       optional: true,
       example: { reason: 'rejected' },

@@ -157,8 +157,9 @@ export const superGroupRoutes: readonly Route[] = [
     ReturnType<typeof superDeliveriesQuerySchema>
   >({
     ...target,
-    seek: returning(superSeekResult, async (components, reference, to) => {
+    seek: returning(superSeekResult, async (components, reference, { to, onMoved }) => {
       const results = await seekSuperGroup(components, reference, to);
+      onMoved(results);
       return {
         partitions: results.map((result) => ({
           ...serializePartition(result.partition),

@@ -83,6 +83,7 @@ export type ResponseHeader =
   | 'Varve-Up-To-Date?'
   | 'Varve-Gap?'
   | 'Varve-Generation?'
+  | 'Varve-Warnings?'
   | 'Varve-Clamped?';
 
 /** A request that succeeds against the fixture in `test/support/http/example-api.ts`. */

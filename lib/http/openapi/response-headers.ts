@@ -63,6 +63,11 @@ export function describeHeaders(schemas: JsonSchemas): { readonly [name: string]
       required: false,
       schema: { type: 'integer' },
     },
+    'Varve-Warnings': {
+      description: 'For every format except `json`: its `warnings`, as a JSON array.',
+      required: false,
+      schema: JSON_TEXT,
+    },
     'Varve-Clamped': {
       description: 'The requested offset was past the tail.',
       required: false,

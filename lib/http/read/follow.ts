@@ -24,7 +24,7 @@ import {
 import { type BodyEncoding, bodyEncoding } from './message-json.ts';
 import { metadataHeaders } from './page-response.ts';
 import type { ReadFormat } from './read-format.ts';
-import { type ReadParameters, untilBound } from './read-parameters.schemas.ts';
+import { checkRead, type ReadParameters, untilBound } from './read-parameters.schemas.ts';
 import { bodyLines, messageLines } from './shared-batch.ts';
 
 interface FollowResponseOptions {
@@ -50,6 +50,8 @@ export async function followResponse(
     ...(resume && { resume }),
     ...(resume?.streamId && { ifStreamId: resume.streamId }),
   });
+  const used = resume ? { ...parameters, from: following.metadata.resolved.from } : parameters;
+  checkRead(request.warnings, used, following.metadata);
   const encoding = bodyEncoding(parameters.body);
   return {
     status: 200,

@@ -34,6 +34,8 @@ const MESSAGE_OVERHEAD_BYTES = 96;
 /** Suggested delay for a reader at the tail that is not long polling. */
 const POLL_AFTER_MS = 1_000;
 
+const FIELD_CHARS_MAX = 80;
+
 export interface PageResponseOptions {
   readonly stream: StreamName;
   readonly format: Exclude<ReadFormat, 'sse'>;
@@ -152,6 +154,7 @@ export function metadataHeaders(
   metadata: PageMetadata,
   { format, etag }: { readonly format: ReadFormat; readonly etag?: string },
 ): ResponseHeaders {
+  const warnings = format === 'json' ? undefined : request.warnings.fields?.warnings;
   return responseHeaders(request, {
     'content-type': FORMAT_TYPES[format],
     vary: 'Accept, Accept-Encoding, Authorization',
@@ -164,7 +167,15 @@ export function metadataHeaders(
     ...(metadata.gap && { 'varve-gap': JSON.stringify(serializeGap(metadata.gap)) }),
     ...(metadata.generation !== undefined && { 'varve-generation': String(metadata.generation) }),
     ...(metadata.clamped && { 'varve-clamped': 'true' }),
+    ...(warnings && { 'varve-warnings': asciiJson(warnings.map(shortened)) }),
   });
+}
+
+/** Proxies limit the size of headers, and the field of a filter's warning has a name that the caller chose. */
+function shortened({ code, field, message }: Warning): Warning {
+  const short =
+    field.length > FIELD_CHARS_MAX ? `${field.slice(0, FIELD_CHARS_MAX).toWellFormed()}…` : field;
+  return { code, field: short, message: message.replaceAll(field, () => short) };
 }
 
 /** Headers must be ASCII, but consumer names need not be. */

@@ -124,6 +124,7 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
       'Varve-Gap?',
       'Varve-Clamped?',
       'Varve-Generation?',
+      'Varve-Warnings?',
       'ETag?',
     ],
     content: Object.fromEntries(
@@ -135,6 +136,13 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
   204: {
     description:
       'An empty `ndjson` or `text` page, or a `text` follow that ended without messages, behind a streaming Function URL. Has the same `Varve-` headers as a 200.',
-    headers: ['Varve-Next', 'Varve-Stream-Id', 'Varve-Resolved', 'Varve-Up-To-Date?', 'Varve-Gap?'],
+    headers: [
+      'Varve-Next',
+      'Varve-Stream-Id',
+      'Varve-Resolved',
+      'Varve-Up-To-Date?',
+      'Varve-Gap?',
+      'Varve-Warnings?',
+    ],
   },
 };

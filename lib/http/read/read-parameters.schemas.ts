@@ -9,6 +9,7 @@ import {
 } from '../../core/log/limits.ts';
 import type { Position } from '../../core/log/position.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
+import { trimmedWarning } from '../../core/log/position-warnings.ts';
 import type { PageMetadata, ReadRequest } from '../../services/read/read-messages.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { CONSUMER_PARAMETERS, readingConsumer } from '../consumers/reading-consumer.schemas.ts';
@@ -168,11 +169,20 @@ export function untilBound(until: string | number | undefined): { readonly until
 export function checkStart(
   warnings: Warnings,
   { from }: StartParameters,
-  { resolved, clamped }: Pick<PageMetadata, 'resolved' | 'clamped'>,
+  { resolved, clamped, gap }: Pick<PageMetadata, 'resolved' | 'clamped' | 'gap'>,
 ): void {
-  warnings.checkPosition(
-    String(from) === resolved.from ? 'from' : 'from_default',
-    resolved.from,
-    clamped,
-  );
+  const isDefault = String(from) !== resolved.from && resolved.from !== 'stored';
+  const field = isDefault ? 'from_default' : 'from';
+  warnings.checkPosition(field, resolved.from, clamped);
+  if (gap) warnings.addAll([trimmedWarning(field, [gap])]);
+}
+
+/** A gap gets no warning here, because every read format reports it. */
+export function checkRead(
+  warnings: Warnings,
+  parameters: ReadParameters,
+  { resolved, clamped }: PageMetadata,
+): void {
+  checkStart(warnings, parameters, { resolved, ...(clamped && { clamped }) });
+  warnings.checkTime('until', untilBound(parameters.until).untilMs);
 }

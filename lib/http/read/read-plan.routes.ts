@@ -70,7 +70,7 @@ export const readPlanRoute = defineRoute({
       ...startRequest(body),
       bytesMax: body.max_bytes ?? PLAN_BYTES_DEFAULT,
     });
-    checkStart(request.warnings, body, rest);
+    checkStart(request.warnings, body, { ...rest, ...(gap && { gap }) });
     return {
       ...rest,
       ...(gap && { gap: serializeGap(gap) }),

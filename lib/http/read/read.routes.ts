@@ -34,6 +34,7 @@ import {
 } from './page-response.ts';
 import { negotiateFormat, type ReadFormat } from './read-format.ts';
 import {
+  checkRead,
   checkStart,
   type ReadParameters,
   readBodySchema,
@@ -109,7 +110,7 @@ export const readRoutes: readonly Route[] = [
         stream,
         ...startRequest(query),
       });
-      checkStart(request.warnings, query, rest);
+      checkStart(request.warnings, query, { ...rest, ...(gap && { gap }) });
       return { ...rest, ...(gap && { gap: serializeGap(gap) }), stream_id: streamId };
     },
   }),
@@ -158,8 +159,7 @@ async function read(
     const input = { ...start, ...bounds, bytesMax, ...blockLimit(request, format, parameters) };
     const found = await readMessages(request.components, input, lifetime.signal);
     const { warnings } = request;
-    checkStart(warnings, parameters, found);
-    warnings.checkTime('until', bounds.untilMs);
+    checkRead(warnings, parameters, found);
     const rendered = {
       stream,
       format,

@@ -27,6 +27,7 @@ const EXPOSED = [
   'Varve-Tail',
   'Varve-Up-To-Date',
   'Varve-Wait-Billed',
+  'Varve-Warnings',
   'WWW-Authenticate',
   'X-Request-Id',
 ].join(', ');

@@ -6,8 +6,8 @@ import { parseGroup } from '../../core/groups/parse-group.ts';
 import { checkCacheSize } from '../../core/log/deduplication-warnings.ts';
 import { formatDuration } from '../../core/log/duration.ts';
 import { WINDOW_MS_DEFAULT } from '../../core/log/idempotency.ts';
-import { EARLIEST_INTEGER_MS } from '../../core/log/instant.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
+import { farFutureWarning, pastTailWarning } from '../../core/log/position-warnings.ts';
 import { bindingKeyWarning } from '../../core/mqtt/topics.ts';
 import { neverAppliesWarning, type Policy } from '../../core/policies/policy.ts';
 import { lazy } from '../schemas/lazy.ts';
@@ -35,7 +35,6 @@ export function warningList() {
 /** An import can have a warning for each of thousands of entries. */
 const WARNINGS_MAX = 100;
 const DAY_MS = 86_400_000;
-const YEAR_10000_MS = 253_402_300_800_000;
 
 export class Warnings {
   readonly #all: Warning[] = [];
@@ -47,8 +46,8 @@ export class Warnings {
     this.#all.push({ code, field, message });
   }
 
-  addAll(warnings: readonly Warning[]): void {
-    for (const { code, field, message } of warnings) this.add(code, field, message);
+  addAll(warnings: readonly (Warning | undefined)[]): void {
+    for (const one of warnings) if (one) this.add(one.code, one.field, one.message);
   }
 
   /** Spread this into a JSON response. */
@@ -62,21 +61,12 @@ export class Warnings {
     if (parsed.kind !== 'ok') return;
     const { position } = parsed;
     if (position.kind === 'time') this.checkTime(field, position.ms);
-    if (position.kind !== 'offset' || !clamped || position.offset < EARLIEST_INTEGER_MS) return;
-    this.add(
-      'offset_looks_like_time',
-      field,
-      `${field} ${text} was read as an offset past the end of the stream; for a time, use ts:${text}`,
-    );
+    if (position.kind === 'offset' && clamped)
+      this.addAll([pastTailWarning(field, position.offset)]);
   }
 
   checkTime(field: string, ms: number | undefined): void {
-    if (ms === undefined || ms < YEAR_10000_MS) return;
-    this.add(
-      'time_far_in_future',
-      field,
-      `${field} ${ms} is after the year 9999; times are milliseconds since 1970, not microseconds`,
-    );
+    if (ms !== undefined) this.addAll([farFutureWarning(field, ms)]);
   }
 
   checkBinding(

@@ -4,6 +4,7 @@ import type { Principal } from '../../core/access/permission.ts';
 import { type GroupSettings, groupId, retryWindowMs } from '../../core/groups/group.ts';
 import { GROUP_DEFAULTS, groupDifference, groupFields } from '../../core/groups/parse-group.ts';
 import { retainsRetries } from '../../core/groups/retry-hold.ts';
+import type { Placement } from '../../core/log/position-warnings.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
@@ -32,8 +33,8 @@ export interface DeclaredGroup extends GroupEntry {
 
 export interface GroupDeclaration {
   readonly created: boolean;
-  /** The start of a new group was past the end of the stream. */
-  readonly clamped?: boolean;
+  /** One for each stream or partition on which the group was created at a position. */
+  readonly placements: readonly Placement[];
   readonly deadLeftBehind?: number | undefined;
   readonly entry: DeclaredGroup;
 }
@@ -66,7 +67,7 @@ export async function declareGroup(
     const existing = await groups.load(stream.streamId, reference.group);
     if (existing !== undefined) {
       requireSameSettings(requested, existing.entry.settings);
-      return { created: false, entry: declared(existing.entry, stream) };
+      return { created: false, placements: [], entry: declared(existing.entry, stream) };
     }
     return await create(components, reference, requested);
   });
@@ -96,7 +97,7 @@ async function create(
     ? {
         created: true,
         entry: declared({ ...entry, revision: 1 }, stream),
-        clamped: located.clamped === true,
+        placements: located.placement ? [located.placement] : [],
         deadLeftBehind: located.deadLeftBehind,
       }
     : undefined;

@@ -3,6 +3,7 @@ import { runsOfRows } from '../../core/groups/delivery-row.ts';
 import type { GroupName } from '../../core/groups/group.ts';
 import { countOf, fromOffset } from '../../core/groups/offset-runs.ts';
 import type { Offset, StreamName } from '../../core/log/ids.ts';
+import type { Placement } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { quote } from '../../core/quote.ts';
 import type { Components } from '../components.ts';
@@ -20,7 +21,8 @@ export type NewGroupStart =
 
 export interface ResolvedStart {
   readonly offset: Offset;
-  readonly clamped?: boolean;
+  /** Absent for a start at another group. */
+  readonly placement?: Placement;
   /** The other group's dead messages below the offset. */
   readonly deadLeftBehind?: number;
 }
@@ -30,12 +32,19 @@ export async function resolveStart(
   stream: StreamState & { readonly name: StreamName },
   start: NewGroupStart,
 ): Promise<ResolvedStart> {
-  if (!('group' in start))
-    return await locateStart(components, stream, {
-      ...start,
-      onGap: 'continue',
-      onFuture: 'clamp',
-    });
+  if (!('group' in start)) {
+    const request = { ...start, onGap: 'continue', onFuture: 'clamp' } as const;
+    const located = await locateStart(components, stream, request);
+    return {
+      offset: located.offset,
+      placement: {
+        ...located,
+        stream: stream.name,
+        position: start.position,
+        previous: stream.first,
+      },
+    };
+  }
   if (start.isOptionalIfEmpty && stream.next === 0)
     return { offset: stream.next, deadLeftBehind: 0 };
   const { groups } = components;

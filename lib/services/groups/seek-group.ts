@@ -1,9 +1,11 @@
 /** Moves the cursor of a group (SPEC S12). */
 
+import { committedOf } from '../../core/groups/group-state.ts';
+import { firstOf, fromOffset } from '../../core/groups/offset-runs.ts';
 import { isDraining } from '../../core/groups/plan-lanes.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
-import type { Offset } from '../../core/log/ids.ts';
-import type { Gap } from '../../core/log/position.ts';
+import { type Offset, offset } from '../../core/log/ids.ts';
+import type { Placement } from '../../core/log/position-warnings.ts';
 import type { Components } from '../components.ts';
 import { locateStart, type StartRequest } from '../read/locate-start.ts';
 import {
@@ -16,30 +18,36 @@ import {
 import { maintainRows } from './maintain-rows.ts';
 import { notifyChange, retryGroupUpdate, saveChange } from './save-change.ts';
 
-export interface SeekResult {
-  readonly next: Offset;
-  readonly gap?: Gap;
-  readonly clamped?: true;
-}
-
 export async function seekGroup(
   components: Components,
   reference: GroupReference,
   to: Pick<StartRequest, 'position' | 'from'>,
-): Promise<SeekResult> {
+): Promise<Placement> {
+  // From the first attempt, because an attempt that fails may have ended claims.
+  let previous: Offset | undefined;
   return await retryGroupUpdate(components, async () => {
     const loaded = await loadGroup(components, reference);
     const { entry, state, stream } = loaded;
     const request = { ...to, onGap: 'continue', onFuture: 'clamp' } as const;
-    const { offset: target, gap, clamped } = await locateStart(components, stream, request);
+    const start = await locateStart(components, stream, request);
+    const target = start.offset;
+    previous ??= resumeOffset(loaded);
     if (state.lanes && !(await drainLanes(components, loaded))) return undefined;
     const { first } = stream;
     const outcome = await components.groups.seek(entry, { epoch: state.epoch, target, first });
     if (outcome === 'gone') throw groupNotFound(reference);
     if (outcome !== 'done') return undefined;
     notifyChange(components, reference);
-    return { next: target, ...(gap && { gap }), ...(clamped && { clamped }) };
+    return { ...start, stream: reference.stream, position: to.position, previous };
   });
+}
+
+/** The first offset that a seek to the end would skip. Retries that are in flight end with their claims. */
+function resumeOffset({ state, stream: { first, next } }: LoadedGroup): Offset {
+  const inFlight = state.claims
+    .values()
+    .map(({ runs }) => firstOf(fromOffset(runs, first)) ?? next);
+  return offset(Math.min(committedOf(state, first), next, ...inFlight));
 }
 
 /** Lanes reopen after this long if the seek never follows. */

@@ -10,6 +10,7 @@ import type { Principal } from '../../core/access/permission.ts';
 import type { Dialect } from '../../core/amqp/dialect.ts';
 import type { DeadEndWarning } from '../../core/dead-letters/dead-end-warnings.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
+import type { PositionWarning } from '../../core/log/position-warnings.ts';
 import { originOf } from '../../core/policies/broker-differences.ts';
 import { policyDifferences } from '../../core/policies/broker-policies.ts';
 import type {
@@ -54,6 +55,7 @@ export interface ImportOptions {
 
 export interface ImportOutcome {
   readonly changes: readonly DefinitionChange[];
+  readonly startWarnings: readonly PositionWarning[];
   /** Listed by the first call only. */
   readonly unsupported: readonly Unsupported[];
   /** Also listed by the first call only. */
@@ -124,7 +126,8 @@ export async function importDefinitions(
   }
   const changes = items.flatMap((item) => applied.get(item)?.changes ?? []);
   const stillPaused = stillPausedSchedules(definitions, existing?.schedules);
-  return { changes, unsupported, deadEnds, stillPaused, done, total: items.length };
+  const startWarnings = items.flatMap((item) => applied.get(item)?.warnings ?? []);
+  return { changes, startWarnings, unsupported, deadEnds, stillPaused, done, total: items.length };
 }
 
 function partlyApplied(cause: unknown): never {

@@ -6,14 +6,19 @@ import { groupFields } from '../../core/groups/parse-group.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import {
+  type Placement,
+  type PositionWarning,
+  placementWarnings,
+} from '../../core/log/position-warnings.ts';
+import {
   chosenGroupFields,
   type GroupDefinition,
   isSameGroup,
 } from '../../core/policies/group-definition.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { Components } from '../components.ts';
-import { changeGroup, declareGroup } from '../groups/declare-group.ts';
-import { resolveStart, totalLeftBehind } from '../groups/group-start.ts';
+import { changeGroup, declareGroup, type GroupDeclaration } from '../groups/declare-group.ts';
+import { type ResolvedStart, resolveStart, totalLeftBehind } from '../groups/group-start.ts';
 import { changeSuperGroup, declareSuperGroup } from '../groups/partitioned/partition-groups.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { invalid, LogError } from '../shared/log-error.ts';
@@ -40,32 +45,39 @@ export function groupStep(
   const declaration = { principal, settings: existing.some(Boolean) ? undefined : settings, start };
   const update = { principal, change: () => settings };
   const reported = change('groups', `${source.name}/${group}`, sides);
+  const lacking = streams.filter((_, at) => existing[at] === undefined);
+  const planStarts = () =>
+    inWaves(lacking, (stream) => plannedStart(components, stream, definition));
+  const warnings: PositionWarning[] = [];
+  const checkStart = (placements: readonly Placement[]): void => {
+    warnings.push(
+      ...placementWarnings(`${definition.path}.start`, placements, components.clock.nowMs()),
+    );
+  };
+  const report = ({ deadLeftBehind, placements }: GroupDeclaration): void => {
+    reported.dead_left_behind = deadLeftBehind;
+    checkStart(placements);
+  };
   return {
     changes: [reported],
+    warnings,
     async check() {
       await requireGroupLayout(components, settings, isMissing ? undefined : differing?.settings);
-      if (!('group' in start)) return;
-      const lacking = streams.filter((_, at) => existing[at] === undefined);
-      const starts = await inWaves(lacking, (stream) =>
-        plannedStart(components, stream, definition),
-      );
-      reported.dead_left_behind = totalLeftBehind(starts);
+      if ('group' in start) reported.dead_left_behind = totalLeftBehind(await planStarts());
+    },
+    async preview() {
+      if ('group' in start || start.position.kind === 'first') return;
+      checkStart((await planStarts()).flatMap(({ placement }) => placement ?? []));
     },
     async run() {
       if (source.kind === 'stream') {
         const reference = { stream: source.name, group };
-        if (isMissing)
-          reported.dead_left_behind = (
-            await declareGroup(components, reference, declaration)
-          ).deadLeftBehind;
+        if (isMissing) report(await declareGroup(components, reference, declaration));
         else await changeGroup(components, reference, update);
         return;
       }
       const reference = { superStream: source.name, group };
-      if (isMissing)
-        reported.dead_left_behind = (
-          await declareSuperGroup(components, reference, declaration)
-        ).deadLeftBehind;
+      if (isMissing) report(await declareSuperGroup(components, reference, declaration));
       if (existing.some(Boolean)) await changeSuperGroup(components, reference, update);
     },
   };
@@ -76,7 +88,7 @@ export async function plannedStart(
   components: Components,
   name: StreamName,
   { start, path }: GroupDefinition,
-): Promise<{ readonly depth: number; readonly deadLeftBehind?: number }> {
+): Promise<Partial<ResolvedStart> & { readonly depth: number }> {
   const stream = await components.log.tail(name);
   if (stream === undefined) return { depth: 0 };
   const resolved = await resolveStart(components, { ...stream, name }, start).catch(

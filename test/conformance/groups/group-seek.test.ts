@@ -87,6 +87,7 @@ describe.each(STORES)('a seek, in %s', (store) => {
     await declareGroup(api, { start: 'next' });
     await trim(api, 4);
     expect(await seek(api, 1)).toEqual({
+      warnings: [expect.objectContaining({ code: 'offset_trimmed' })],
       status: 200,
       next: 4,
       gap: { requested: 1, first_available: 4, missing: 3 },

@@ -25,7 +25,8 @@ test('IN6: a time sent as an offset, or in microseconds, gets a warning', async 
     'time_far_in_future from',
     'time_far_in_future until',
   ]);
-  expect(warned(await get('from=99'))).toEqual([]);
+  expect(warned(await get('from=99'))).toEqual(['offset_past_tail from']);
+  expect(warned(await get('from=1'))).toEqual([]);
 });
 
 test('IN7 IN9: an event id resumes only in its own incarnation', async ({ api }) => {

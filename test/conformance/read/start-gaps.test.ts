@@ -59,6 +59,7 @@ describe('an offset below first', () => {
       poll_after_ms: 0,
     });
     expect(await resolve(api, { from })).toEqual({
+      warnings: [expect.objectContaining({ code: 'offset_trimmed' })],
       status: 200,
       resolved: { from: `${from}`, offset: 501, why: 'the offset asked for' },
       gap: gap(n),

@@ -16,7 +16,7 @@ import { requireDrainedLines } from '../../fairness/require-drained.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { afterWrite, LogError, superStreamNotFound } from '../../shared/log-error.ts';
 import { loadSuperStream } from '../../super-streams/super-streams.ts';
-import type { DeclareRequest, GroupChange } from '../declare-group.ts';
+import type { DeclareRequest, GroupChange, GroupDeclaration } from '../declare-group.ts';
 import { changeGroup, type DeclaredGroup, declareGroup, deleteGroup } from '../declare-group.ts';
 import { totalLeftBehind } from '../group-start.ts';
 import type { GroupReference, LoadedGroup } from '../load-group.ts';
@@ -94,26 +94,17 @@ async function readOrNone(
   }
 }
 
-export interface SuperGroupDeclaration {
-  readonly created: boolean;
-  /** The start of a new group was past the end of the stream. */
-  readonly clamped?: boolean;
-  readonly deadLeftBehind?: number | undefined;
-  /** The first partition's group. */
-  readonly entry: DeclaredGroup;
-}
-
 /** Without settings, existing groups are unchanged and missing ones copy the first partition's settings. */
 export async function declareSuperGroup(
   components: Components,
   reference: SuperGroupReference,
   { principal, settings, start }: Omit<DeclareRequest, 'defaults'>,
-): Promise<SuperGroupDeclaration> {
+): Promise<GroupDeclaration> {
   // Precedes the lookup, so that a denial does not depend on it.
   authorizeDeadLetters(principal, reference.superStream, settings?.deadLetter);
   const requested = { principal, superStream: reference.superStream, settings, start };
   const { all, first } = await partitionGroups(components, reference);
-  const { created, entry, clamped, deadLeftBehind } = await declareGroup(
+  const { created, entry, placements, deadLeftBehind } = await declareGroup(
     components,
     first.reference,
     requested,
@@ -125,7 +116,7 @@ export async function declareSuperGroup(
   return {
     created: created || rest.some((one) => one.created),
     entry,
-    clamped: clamped || rest.some((one) => one.clamped),
+    placements: [...placements, ...rest.flatMap((one) => one.placements)],
     deadLeftBehind: totalLeftBehind([{ deadLeftBehind }, ...rest]),
   };
 }

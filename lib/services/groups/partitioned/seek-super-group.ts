@@ -1,12 +1,13 @@
 /** Seek, redrive and leave across all partitions of a group (SPEC S12, S16). */
 import type { RedriveSelection } from '../../../core/groups/plan-redrive.ts';
+import type { Placement } from '../../../core/log/position-warnings.ts';
 import type { Components } from '../../components.ts';
 import type { StartRequest } from '../../read/locate-start.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { afterWrite } from '../../shared/log-error.ts';
 import { type LeaveRequest, leaveGroup } from '../leave-group.ts';
 import { type Redriven, redriveGroup } from '../redrive-group.ts';
-import { type SeekResult, seekGroup } from '../seek-group.ts';
+import { seekGroup } from '../seek-group.ts';
 import {
   loadFirstGroup,
   type PartitionGroup,
@@ -15,7 +16,7 @@ import {
   type SuperGroupReference,
 } from './partition-groups.ts';
 
-export interface PartitionSeekResult extends SeekResult {
+export interface PartitionSeekResult extends Placement {
   readonly partition: PartitionGroup;
 }
 

@@ -1,0 +1,101 @@
+/** Warnings about a position that a reader or group could not take as it was written (SPEC IN6, O19). */
+import { isAhead } from '../clock-skew.ts';
+import type { Offset } from './ids.ts';
+import { EARLIEST_INTEGER_MS } from './instant.ts';
+import type { Gap, Position, Start } from './position.ts';
+
+export interface PositionWarning {
+  readonly code: string;
+  readonly field: string;
+  readonly message: string;
+}
+
+/** Where a seek or a creation put a group in one stream or partition. */
+export interface Placement extends Start {
+  readonly stream: string;
+  readonly position: Position;
+  /** A seek to this offset delivers all that the group skipped. For a new group, the first retained offset. */
+  readonly previous: Offset;
+}
+
+const YEAR_10000_MS = 253_402_300_800_000;
+
+export function farFutureWarning(field: string, ms: number): PositionWarning | undefined {
+  if (ms < YEAR_10000_MS) return undefined;
+  const message = `${field} ${ms} is after the year 9999; times are milliseconds since 1970, not microseconds`;
+  return { code: 'time_far_in_future', field, message };
+}
+
+export function pastTailWarning(field: string, requested: number): PositionWarning {
+  const isTime = requested >= EARLIEST_INTEGER_MS;
+  const time = isTime ? `ts:${requested}` : 'ts: with milliseconds or RFC 3339';
+  return {
+    code: isTime ? 'offset_looks_like_time' : 'offset_past_tail',
+    field,
+    message: `${field} ${requested} was read as an offset past the end of the stream, so the end was used; for a time, use ${time}`,
+  };
+}
+
+/** `gaps` has one entry for each stream or partition that lacks the offset. */
+export function trimmedWarning(field: string, gaps: readonly Gap[]): PositionWarning | undefined {
+  const [gap] = gaps;
+  if (gap === undefined) return undefined;
+  const missing = gaps.reduce((sum, one) => sum + one.missing, 0);
+  const used =
+    gaps.length > 1
+      ? `the oldest offset of ${gaps.length} partitions`
+      : `offset ${gap.firstAvailable}`;
+  return {
+    code: 'offset_trimmed',
+    field,
+    message: `${field} ${gap.requested} is no longer retained, so ${used} was used, which leaves out ${messages(missing)}; if the retained ones are enough, use first`,
+  };
+}
+
+/** `placements` has the group's stream, or its partitions. */
+export function placementWarnings(
+  field: string,
+  placements: readonly Placement[],
+  nowMs: number,
+): PositionWarning[] {
+  const gaps = placements.flatMap(({ gap }) => gap ?? []);
+  return [endWarning(field, placements, nowMs), trimmedWarning(field, gaps)]
+    .filter((warning) => warning !== undefined)
+    .map((warning) => ({ ...warning, message: warning.message + undoText(placements) }));
+}
+
+function endWarning(
+  field: string,
+  placements: readonly Placement[],
+  nowMs: number,
+): PositionWarning | undefined {
+  const position = placements[0]?.position;
+  if (position?.kind === 'offset' && placements.some(({ clamped }) => clamped))
+    return pastTailWarning(field, position.offset);
+  if (position?.kind !== 'time' || !isAhead(position.ms, nowMs)) return undefined;
+  const message = `${field} is a time in the future, so the end of the stream was used; check its date and time zone`;
+  return farFutureWarning(field, position.ms) ?? { code: 'time_in_future', field, message };
+}
+
+function undoText(placements: readonly Placement[]): string {
+  const moved = placements.filter(({ offset, previous }) => offset !== previous);
+  if (moved.length === 0) return '';
+  const isPartitioned = placements.length > 1;
+  const scope = isPartitioned ? '. The position applies to each partition' : '';
+  const targets = moved
+    .map(({ stream, previous }) =>
+      isPartitioned ? `to ${previous} on stream ${JSON.stringify(stream)}` : `to ${previous}`,
+    )
+    .join(', ');
+  const skipped = moved.reduce(
+    (sum, { offset, previous }) => sum + Math.max(offset - previous, 0),
+    0,
+  );
+  return skipped === 0
+    ? `${scope}. To undo the move, seek ${targets}`
+    : `${scope}. The group skips ${messages(skipped)}, which retention can now delete; to undo that, seek ${targets}`;
+}
+
+function messages(count: number): string {
+  return count === 1 ? '1 message' : `${count} messages`;
+}

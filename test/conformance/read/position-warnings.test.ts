@@ -1,0 +1,122 @@
+/** Warnings about positions outside the stream, for reads and groups. */
+import { expect } from 'vitest';
+import { READ_FORMATS } from '../../../lib/http/read/read-format.ts';
+import { createCrossOrigin } from '../../../lib/http/shared/cross-origin.ts';
+import openApi from '../../golden/openapi.json' with { type: 'json' };
+import { test } from '../../support/api-test.ts';
+import { clientOf, offsets } from '../../support/client/client-api.ts';
+import { filter, S, steps, warned } from '../../support/input-steps.ts';
+import { range, retained } from '../../support/read/read-steps.ts';
+
+const G = `${S}/groups/g`;
+const MS = 1_767_225_600_000;
+const FORMATS = [...READ_FORMATS.filter((format) => format !== 'json'), 'ndjson&follow=true'];
+
+test.for(FORMATS)(
+  'IN20: as=%s has the warnings of a JSON page in a header, and the same body',
+  async (format, { api }) => {
+    await retained(api, 0, 3);
+    const query = `until=${MS}000`;
+    const plain = await api.call(`GET ${S}/messages?as=${format}&limit=1`);
+    const warning = await api.call(`GET ${S}/messages?as=${format}&limit=1&${query}`);
+
+    expect(JSON.parse(warning.headers.get('varve-warnings'))).toEqual(
+      (await steps(api).get(query)).warnings,
+    );
+    expect([warning.text, plain.headers.get('varve-warnings')]).toEqual([plain.text, null]);
+  },
+);
+
+test("IN20: the header stays short ASCII, whatever a filter's names are", async ({ api }) => {
+  await retained(api, 0, 1);
+  const query = filter({ [`\r\n$&${'é'.repeat(1_000)}`]: { a: 1 } });
+  const { headers } = await api.call(`GET ${S}/messages?as=text&${query}`);
+
+  expect(headers.get('varve-warnings')).toMatch(/^\[\{"code":"filter_never_matches"[ -~]{1,2000}$/);
+});
+
+test('A6 IN20: a page of another origin can read every documented header', () => {
+  const exposed = createCrossOrigin(['*']).responseHeaders('https://shop.example')[
+    'access-control-expose-headers'
+  ];
+
+  expect(exposed.split(', ')).toEqual(
+    expect.arrayContaining(['Varve-Warnings', ...Object.keys(openApi.components.headers)]),
+  );
+});
+
+test.for([
+  [MS, 'offset_looks_like_time'],
+  [MS / 1_000, 'offset_past_tail'],
+  [20_261_229, 'offset_past_tail'],
+  ['ts:2999-01-01T00:00:00Z', 'time_in_future'],
+  [`ts:${MS}000`, 'time_far_in_future'],
+])('O19: a seek to %s succeeds, and says how to undo it', async ([from, code], { api }) => {
+  await retained(api, 0, 10);
+  const { call } = steps(api);
+  await call(`PUT ${G}`, { start: 3 });
+  await call(`POST ${G}/receive`, { max: 2 });
+
+  const moved = await call(`POST ${G}/seek`, { from });
+
+  expect([moved.next, ...warned(moved)]).toEqual([10, `${code} from`]);
+  expect(moved.warnings[0].message).toMatch(/skips 7 messages.*seek to 3$/);
+  for (const meant of [3, 10, 'first', 'next', '1h', -99])
+    expect(warned(await call(`POST ${G}/seek`, { from: meant }))).toEqual([]);
+});
+
+test.for([['a retry in flight', {}, {}]])(
+  'O19: undoing a seek restores %s',
+  async ([, settings, rejection], { api }) => {
+    await retained(api, 0, 4);
+    const group = clientOf(api).stream('s').group('g');
+    await group.declare({ start: 1, backoff: { base: 0 }, ...settings });
+    const claim = await group.receive({ max: 2 });
+    await claim.nack(claim.messages, rejection);
+    await group.receive({ max: 1 });
+
+    const { warnings } = await steps(api).call(`POST ${G}/seek`, { from: 99 });
+    await group.seek(Number(/seek to (\d+)/.exec(warnings[0].message)[1]));
+
+    expect(offsets((await group.receive({ max: 9 })).messages)).toEqual(range(1, 4));
+  },
+);
+
+test('O19: an offset that is no longer retained gets a warning', async ({ api }) => {
+  await retained(api, 20, 30);
+  const { call } = steps(api);
+  const definitions = { groups: [{ stream: 's', name: 'h', start: 0 }] };
+
+  for (const [field, response] of [
+    ['start', await call(`PUT ${G}`, { start: 0 })],
+    ['from', await call(`POST ${G}/seek`, { from: 0 })],
+    ['from', await call(`GET ${S}/offsets?from=0`)],
+    ['groups[0].start', await call('POST /v1/definitions?dry_run=true', definitions)],
+    ['groups[0].start', await call('POST /v1/definitions', definitions)],
+  ])
+    expect(response.warnings).toEqual([
+      { code: 'offset_trimmed', field, message: expect.stringMatching(/offset 20 .* 20 messages/) },
+    ]);
+  expect(warned(await call(`PUT ${G}`, { start: 0 }))).toEqual([]);
+});
+
+test.for(['start', 'seek'])(
+  'O19: the %s of a super stream group can be undone in each partition',
+  async (how, { api }) => {
+    const warnings = [];
+    const client = clientOf(api, { onWarning: (text) => warnings.push(text) });
+    const clicks = client.superStream('clicks');
+    await clicks.declare({ partitions: 2 });
+    await clicks.publish(range(0, 20).map((json) => ({ json, key: `k${json}` })));
+    const group = clicks.group('g');
+    const isSeek: boolean = how === 'seek';
+
+    await group.declare(isSeek ? {} : { start: 20 });
+    if (isSeek) await group.seek(20);
+
+    expect(warnings).toEqual([expect.stringContaining('skips 20 messages')]);
+    for (const [, offset, stream] of warnings[0].matchAll(/to (\d+) on stream "(.*?)"/g))
+      await client.stream(stream).group('g').seek(Number(offset));
+    expect((await group.describe()).lag.messages).toBe(20);
+  },
+);
