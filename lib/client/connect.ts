@@ -17,13 +17,20 @@ import { Exchange, type ExchangeInfo } from './exchange.ts';
 import { type FollowOptions, type FollowTools, followMessages } from './follow.ts';
 import { Group, type GroupOptions } from './group.ts';
 import type { Message } from './message.ts';
+import { readingNewest } from './newest.ts';
 import { normalize, requireObject, type Warn, warnOnConsole } from './options.ts';
 import { loadPage, type Page } from './page.ts';
 import { Definitions, Policy, type PolicyEntry } from './policies.ts';
 import { createPolling, type PollingOptions } from './polling.ts';
 import { Publisher, type PublisherOptions } from './publisher.ts';
 import { Queue, type QueueEntry } from './queue.ts';
-import { type LoadPage, type ReadOptions, readMessages, readPages } from './read.ts';
+import {
+  type LoadPage,
+  type ReadOptions,
+  readMessages,
+  readPages,
+  withOwnWarnings,
+} from './read.ts';
 import { type Reading, reading } from './reading.ts';
 import { type Listing, type ListOptions, Resource } from './resource.ts';
 import {
@@ -35,9 +42,9 @@ import {
 } from './retry.ts';
 import { RunningReaders } from './running-readers.ts';
 import { Schedule, type ScheduleEntry } from './schedule.ts';
-import { checkedReading, type Schema, type SchemaOptions } from './schema.ts';
+import { checkedPages, checkedReading, type Schema, type SchemaOptions } from './schema.ts';
 import { Service } from './service.ts';
-import { Stream, type StreamEntry, type StreamMethods } from './stream.ts';
+import { type PageMethods, Stream, type StreamEntry, type StreamMethods } from './stream.ts';
 import { SuperStream, type SuperStreamEntry } from './super-stream.ts';
 import { systemTimer, type Timer, within } from './timer.ts';
 import type { TokenSource } from './token.ts';
@@ -58,6 +65,7 @@ export { Nack } from './nack.ts';
 export type { OutgoingMessage } from './outgoing-message.ts';
 export type { Gap, Page } from './page.ts';
 export type { ImportResult, PolicyDeclaration, PolicyEntry } from './policies.ts';
+export type { Position } from './position.ts';
 export type { Published } from './publish-batch.ts';
 export type { Publisher, PublisherOptions } from './publisher.ts';
 export type {
@@ -170,16 +178,14 @@ const NEVER_ABORTED: AbortSignal = Object.assign(new AbortController().signal, {
 export function connect(options: ConnectOptions = {}): Client {
   requireObject(options, 'options', "connect({ url: 'http://127.0.0.1:4600' }), or set VARVE_URL");
   const tools = createTools(normalize.connect(options, options.onWarning));
-  const { load, warn, readers } = tools;
+  const { warn } = tools;
   const api = new Resource(tools, '/v1');
-  const readOptions = (settings: ReadOptions) =>
-    requiring(normalize.read(settings, warn), 'stream');
   const schemaOf = (settings: SourceOptions<unknown, unknown>) =>
     typeof settings === 'number' ? undefined : normalize.stream(settings, warn).schema;
   const client: Client = {
     stream<Payload, Input>(name: string, settings: SourceOptions<Payload, Input> = {}) {
       const schema = schemaOf(settings);
-      const methods = methodsOf<Payload, Input>(client, name, schema);
+      const methods = methodsOf<Payload, Input>(client, tools, { stream: name, schema });
       return new Stream(api.at('streams', name), methods, schema);
     },
     streams: (list = {}) => api.at('streams').list(list),
@@ -202,26 +208,10 @@ export function connect(options: ConnectOptions = {}): Client {
     service: new Service(new Resource(tools, '')),
     publisher: (settings) =>
       new Publisher(tools, requiring(normalize.publisher(settings, warn), 'stream')),
-    read: (settings) =>
-      typed(
-        reading(readOptions(settings), (bound) =>
-          readers.run(bound, (run) => readMessages(load, run)),
-        ),
-      ),
-    pages: (settings) =>
-      reading(readOptions(settings), (bound) => readers.run(bound, (run) => readPages(load, run))),
-    follow: (settings) =>
-      typed(
-        reading(requiring(normalize.follow(settings, warn), 'stream'), (bound) =>
-          readers.run(bound, (run) => followMessages(tools, run)),
-        ),
-      ),
+    ...readersOf(tools),
     consumer: (settings) =>
       new Consumer(tools, requiring(normalize.consumer(settings, warn), 'stream', 'name')),
-    consume: (settings) =>
-      reading(requiring(normalize.consume(settings, warn), 'stream', 'name'), (bound) =>
-        new Consumer(tools, bound).pages(bound),
-      ),
+    consume: (settings) => consume(tools, settings),
     group(input) {
       const settings = normalize.group(input, warn);
       const source =
@@ -232,24 +222,67 @@ export function connect(options: ConnectOptions = {}): Client {
   return client;
 }
 
+type Tools = ReturnType<typeof createTools>;
+
+function readersOf(tools: Tools): Pick<Client, 'read' | 'pages' | 'follow'> {
+  const { load, warn, readers } = tools;
+  const start = <Item>(
+    options: ReadOptions,
+    read: (
+      options: ReadOptions & { readonly signal: AbortSignal },
+    ) => AsyncGenerator<Item, void, void>,
+  ): Reading<Item> =>
+    reading(withOwnWarnings(requiring(options, 'stream'), warn), (bound) =>
+      readers.run(bound, read),
+    );
+  return {
+    read: (settings) =>
+      typed(start(normalize.read(settings, warn), (run) => readingNewest(load, run, readMessages))),
+    pages: (settings) =>
+      start(normalize.read(settings, warn), (run) => readingNewest(load, run, readPages)),
+    follow: (settings) =>
+      typed(start(normalize.follow(settings, warn), (run) => followMessages(tools, run))),
+  };
+}
+
+function consume(
+  tools: Tools,
+  settings: ConsumerOptions & ConsumeOptions,
+  schema?: Schema,
+): Reading<Page> {
+  const options = requiring(normalize.consume(settings, tools.warn), 'stream', 'name');
+  return reading(options, (bound) => new Consumer(tools, bound, schema).pages(bound));
+}
+
 function methodsOf<Payload, Input>(
   client: Client,
-  stream: string,
-  schema: Schema | undefined,
+  tools: Tools,
+  { stream, schema }: { readonly stream: string } & SchemaOptions,
 ): StreamMethods<Payload, Input> {
-  const checked = <Options extends ReadOptions>(
+  const checked = <Options extends ReadOptions, Item>(
     options: Options,
-    start: (options: Options) => Reading<Message>,
-  ) =>
-    schema ? reading(options, (bound) => checkedReading(schema, start(bound))) : start(options);
+    start: (options: Options) => Reading<Item>,
+    check: (
+      schema: Schema,
+      items: Reading<Item>,
+      stream: string,
+    ) => AsyncGenerator<Item, void, void>,
+  ) => (schema ? reading(options, (bound) => check(schema, start(bound), stream)) : start(options));
   const withSchema = <Options extends SchemaOptions>(options: Options | undefined) => ({
     ...options,
     schema: options?.schema ?? schema,
     stream,
   });
-  const methods: StreamMethods = {
-    read: (options) => checked({ ...options, stream }, client.read),
-    follow: (options) => checked({ ...options, stream }, client.follow),
+  const methods: StreamMethods & PageMethods = {
+    read: (options) => checked({ ...options, stream }, client.read, checkedReading),
+    follow: (options) => checked({ ...options, stream }, client.follow, checkedReading),
+    pages: (options) => checked({ ...options, stream }, client.pages, checkedPages),
+    consume: (options) =>
+      consume(
+        tools,
+        { ...requireObject(options, 'options', "consume({ name: 'export' })"), stream },
+        schema,
+      ),
     group: (name, options) => client.group({ ...withSchema(options), name }) as Group<never>,
     publisher: (options) => client.publisher(withSchema(options)),
   };

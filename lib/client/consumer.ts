@@ -3,19 +3,31 @@
  * unfinished page is redelivered after a restart.
  */
 
+import { WAIT_SECONDS_MAX } from '../wire/request-limits.ts';
 import { ClientError, invalid } from './client-error.ts';
+import type { Duration } from './duration.ts';
 import type { ReadFilterOptions } from './filter.ts';
 import { jsonRequest } from './json-request.ts';
 import { decodedAnswer } from './message-object.ts';
 import { type Warn, warnOnConsole } from './options.ts';
 import { integer, loadPage, type Page, type PageQuery } from './page.ts';
 import { Poller, type Polling } from './polling.ts';
-import { firstQuery, type LoadPage, type ReportsGeneration, type StartOptions } from './read.ts';
+import {
+  firstQuery,
+  type LoadPage,
+  loadTracked,
+  type ReportsGeneration,
+  type StartOptions,
+  withOwnWarnings,
+} from './read.ts';
 import { type DeleteOptions, Resource } from './resource.ts';
 import { brief, lasting, type Retrying, retried } from './retry.ts';
 import type { RunningReaders } from './running-readers.ts';
+import { checkedPage, type Schema } from './schema.ts';
 import { StopDeadline } from './stop-deadline.ts';
+import { systemTimer } from './timer.ts';
 import { streamPath, type Transport } from './transport.ts';
+import { parseMs } from './work-stop.ts';
 
 export interface ConsumerOptions {
   readonly stream: string;
@@ -29,6 +41,8 @@ export interface ConsumeOptions
     Pick<StartOptions, 'onGap' | 'pageBytes' | 'signal' | 'fromDefault'> {
   /** Maximum messages per page. */
   readonly pageMessages?: number;
+  /** Commits and ends at the tail: immediately with `true`, or once no message has arrived for this long. */
+  readonly stopWhenIdle?: boolean | Duration;
 }
 
 export interface ConsumerInfo {
@@ -55,8 +69,10 @@ export class Consumer {
   readonly #tools: ConsumerTools;
   readonly #options: ConsumerOptions;
   readonly #path: string;
+  readonly #schema: Schema | undefined;
 
-  constructor(tools: ConsumerTools, options: ConsumerOptions) {
+  constructor(tools: ConsumerTools, options: ConsumerOptions, schema?: Schema) {
+    this.#schema = schema;
     this.#tools = tools;
     this.#options = options;
     this.#path = streamPath(options.stream, 'consumers', options.name);
@@ -115,32 +131,55 @@ export class Consumer {
     if (!options?.signal)
       throw invalid('signal', 'pages() requires a signal; use consume() instead');
     const { stream, name: consumer } = this.#options;
-    const reader = { ...options, stream, consumer };
-    yield* this.#tools.readers?.run(reader, (run) => this.#pages(run)) ?? this.#pages(options);
+    const reader = withOwnWarnings({ ...options, stream, consumer }, this.#tools.warn);
+    yield* this.#tools.readers?.run(reader, (run) => this.#pages(run)) ?? this.#pages(reader);
   }
 
   async *#pages(
     options: ConsumeOptions & ReportsGeneration & { readonly signal: AbortSignal },
   ): AsyncGenerator<Page, void, void> {
     const poller = new Poller(this.#tools.polling);
-    let page = await this.#next(options, poller, undefined);
+    const { signal } = options;
+    const idleMs = idleMsOf(options);
+    let busyAtMs = this.#nowMs();
+    let page = await this.#next(options, { poller, leftMs: idleMs }, undefined);
     while (page !== undefined) {
-      if (page.generation !== undefined) options.onGeneration?.(page.generation);
-      if (page.gap !== undefined) options.onGap?.(page.gap);
       const current: Page = page;
-      let isExhausted = false;
-      const messages = {
-        *[Symbol.iterator]() {
-          yield* current.messages;
-          isExhausted = true;
-        },
-      };
-      if (current.count > 0) yield { ...current, messages };
-      // A loop that reacts to the abort by skipping messages has not finished its page.
-      const isFinished = current.count > 0 && (isExhausted || !options.signal.aborted);
-      page = await this.#next(options, poller, current);
-      if (page === undefined && isFinished) await this.#commit(current, options.signal);
+      const isFinished = yield* this.#deliver(current, options);
+      if (current.count > 0) busyAtMs = this.#nowMs();
+      const leftMs = Math.max(busyAtMs + idleMs - this.#nowMs(), 0);
+      const isIdle = current.isUpToDate && leftMs === 0 && !signal.aborted;
+      if (isIdle) return await this.#commit(current, signal);
+      page = await this.#next(options, { poller, leftMs }, current);
+      if (page === undefined && isFinished) await this.#commit(current, signal);
     }
+  }
+
+  /** Yields the page unless it is empty, and returns whether the loop finished its messages. */
+  async *#deliver(
+    page: Page,
+    options: ConsumeOptions & ReportsGeneration & { readonly signal: AbortSignal },
+  ): AsyncGenerator<Page, boolean, void> {
+    if (page.generation !== undefined) options.onGeneration?.(page.generation);
+    if (page.gap !== undefined) options.onGap?.(page.gap);
+    if (page.count === 0) return false;
+    const checked = this.#schema
+      ? await checkedPage(this.#schema, page, this.#options.stream)
+      : page;
+    let isExhausted = false;
+    const messages = {
+      *[Symbol.iterator]() {
+        yield* checked.messages;
+        isExhausted = true;
+      },
+    };
+    yield { ...page, messages };
+    // A loop that reacts to the abort by skipping messages has not finished its page.
+    return isExhausted || !options.signal.aborted;
+  }
+
+  #nowMs(): number {
+    return this.#tools.retrying.timer.now?.() ?? systemTimer.now?.() ?? 0;
   }
 
   /** Uses a read because, unlike `ack`, it checks that the stream was not recreated. */
@@ -160,21 +199,23 @@ export class Consumer {
     }
   }
 
-  /** Undefined after an abort. */
+  /** Waits for about `leftMs` at most. Undefined after an abort. */
   async #next(
     options: ConsumeOptions & { readonly signal: AbortSignal },
-    poller: Poller,
+    { poller, leftMs }: { readonly poller: Poller; readonly leftMs: number },
     before: Page | undefined,
   ): Promise<Page | undefined> {
     const { signal } = options;
     if (signal.aborted) return undefined;
     try {
       // Retry indefinitely only after a first response, because until then the URL may be wrong.
-      if (before === undefined) return await this.#tools.load(this.#query(options, before), signal);
+      if (before === undefined)
+        return await loadTracked(this.#tools.load, this.#query(options, before), signal);
       // The request after a page of messages commits it, so it is never delayed.
       if (before.count !== 0) poller.reset();
-      else if (before.isUpToDate) await poller.sleep(signal);
-      const query = { ...this.#query(options, before), waitSeconds: poller.waitSeconds() };
+      else if (before.isUpToDate) await poller.sleep(signal, leftMs);
+      const waitSeconds = poller.waitSeconds(Math.min(Math.ceil(leftMs / 1_000), WAIT_SECONDS_MAX));
+      const query = { ...this.#query(options, before), waitSeconds };
       const { transport, retrying } = this.#tools;
       return await retried(lasting(retrying, signal), signal, () =>
         loadPage(transport, query, signal),
@@ -185,7 +226,6 @@ export class Consumer {
     }
   }
 
-  /** Commits `next` even after an empty first page, because `fromDefault` could later resolve differently. */
   #query(options: ConsumeOptions, before: Page | undefined): PageQuery {
     const { stream, name } = this.#options;
     const query = firstQuery({ ...options, stream, consumer: name });
@@ -210,4 +250,9 @@ export class Consumer {
     const info: ConsumerInfo = decodedAnswer('the body', () => JSON.parse(text));
     return { ...info, next };
   }
+}
+
+function idleMsOf({ stopWhenIdle = false }: ConsumeOptions): number {
+  if (stopWhenIdle === false) return Number.POSITIVE_INFINITY;
+  return stopWhenIdle === true ? 0 : parseMs('stopWhenIdle', stopWhenIdle);
 }

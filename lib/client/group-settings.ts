@@ -6,6 +6,7 @@ import { parseText } from './group-request.ts';
 import type { JsonMembers } from './message.ts';
 import { apiFields, type Warn, warnOnConsole, warnOnce } from './options.ts';
 import { type Order, parseOrdering } from './order.ts';
+import type { Position } from './position.ts';
 import type { HandlerOptions } from './work.ts';
 
 export type { Duration };
@@ -13,7 +14,7 @@ export type { Duration };
 /** Omitted settings take their defaults. */
 export interface GroupSettings extends FilterOptions {
   /** Where a new group starts: any read position, `first` by default, or `group:NAME` for that group's oldest unfinished message. */
-  readonly start?: number | string;
+  readonly start?: Position;
   /** Whether all members get messages (the default), or one at a time. */
   readonly mode?: 'shared' | 'single_active';
   /** With `key` a message waits until earlier ones with its key succeeded or are dead, and with `stream` for all earlier ones of its stream or partition. */

@@ -14,6 +14,7 @@ import {
   type WithCallback,
   warnOfCallback,
 } from './group-settings.ts';
+import { type Position, writePosition } from './position.ts';
 import { type HandlerError, Push, type PushStatus } from './push.ts';
 import { Receiver } from './receiver.ts';
 import { type DeleteOptions, type ListOptions, Resource } from './resource.ts';
@@ -128,7 +129,9 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
   create(settings?: GroupSettings): Promise<CreatedGroup>;
   async create(settings: GroupDeclaration = {}): Promise<CreatedGroup> {
     warnOfCallback(settings, this.#context.warn);
-    return await this.#resource.call('PUT', { body: declarationOf('group', settings) });
+    const fields = declarationOf('group', settings);
+    const start = writePosition('start', fields['start'] as Position | undefined);
+    return await this.#resource.call('PUT', { body: { ...fields, start } });
   }
 
   /** Changes only the given settings. */
@@ -159,9 +162,10 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
     return askGroup(this.#context, { method: 'GET' }, parseDescription);
   }
 
-  /** Moves the group to any read position and invalidates open claims. */
-  seek(from: number | string): Promise<void> {
-    return askGroup(this.#context, { method: 'POST', steps: ['seek'], body: { from } }, ignored);
+  /** Moves the group to any read position and invalidates open claims. A position outside the stream causes a warning that says how to undo the move. */
+  async seek(from: Position): Promise<void> {
+    const body = { from: writePosition('from', from) };
+    await askGroup(this.#context, { method: 'POST', steps: ['seek'], body }, ignored);
   }
 
   /** Counts the dead messages by error type. */

@@ -8,7 +8,14 @@ import { decodeEventBatch } from './event-batch.ts';
 import { EventParser, type ServerEvent } from './event-parser.ts';
 import { readRequest } from './filter.ts';
 import type { Message } from './message.ts';
-import { type Gap, integer, type PageQuery, parseGap, startQuery } from './page.ts';
+import {
+  type Gap,
+  integer,
+  type PageQuery,
+  parseGap,
+  reportReadWarnings,
+  startQuery,
+} from './page.ts';
 import { eventError } from './problem.ts';
 import { type Timer, within } from './timer.ts';
 import type { Transport } from './transport.ts';
@@ -37,6 +44,7 @@ export async function* liveEvents(
     signal,
   });
   try {
+    reportReadWarnings(response.headers, query);
     for await (const event of serverEvents(response, { timer, signal })) {
       if (event.name === 'message') return;
       const live = liveEvent(event);

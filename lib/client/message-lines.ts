@@ -68,7 +68,7 @@ function textField(name: string, value: string | undefined): string {
 /** Divisible by 3, so that pieces can be joined; small enough for the arguments of one call. */
 const PIECE_BYTES = 12_288;
 
-function base64(bytes: Uint8Array): string {
+export function base64(bytes: Uint8Array): string {
   let text = '';
   for (let start = 0; start < bytes.length; start += PIECE_BYTES) {
     text += btoa(String.fromCharCode(...bytes.subarray(start, start + PIECE_BYTES)));

@@ -3,10 +3,11 @@
  * whole page.
  */
 
-import { scanFields } from '../wire/json-text.ts';
+import { compactJson, scanFields } from '../wire/json-text.ts';
 import type { WireRecord } from '../wire/record.ts';
 import { parseTraceparent, parseTracestate } from '../wire/trace-context.ts';
 import { markClass } from './class-mark.ts';
+import { base64 } from './message-lines.ts';
 
 /** Preserves a byte order mark and throws on invalid UTF-8. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
@@ -44,7 +45,25 @@ export class Message<Payload = unknown> {
   json(): Payload;
   json<Value>(): Value;
   json(): unknown {
-    return JSON.parse(this.text());
+    try {
+      return JSON.parse(this.text());
+    } catch (error) {
+      // A handler's failure is stored with its offset, and equal failures must keep equal reasons.
+      if ('attempt' in this || this.offset < 0) throw error;
+      const Class = Object(error).name === 'TypeError' ? TypeError : SyntaxError;
+      throw new Class(`${Object(error).message} (at offset ${this.offset})`, { cause: error });
+    }
+  }
+
+  /** For `JSON.stringify`: the fields, with the stored body as `json`, `text` or `base64`. */
+  toJSON(): JsonMembers {
+    const { body: _, ...fields }: { readonly body: Uint8Array } = this;
+    return {
+      ...fields,
+      ...(this.#headers && { headers: this.headers }),
+      ...(this.#properties && { properties: this.properties }),
+      ...bodyField(this),
+    };
   }
 
   /** Throws TypeError on invalid UTF-8. */
@@ -78,6 +97,19 @@ export class Message<Payload = unknown> {
 }
 
 markClass(Message, 'Message');
+
+/** Uses `json` only if parsing keeps the body as it is, so that no number loses digits. */
+function bodyField(message: Message): JsonMembers {
+  let text: string | undefined;
+  try {
+    text = message.text();
+    if (!/[/+]json\b/i.test(message.contentType)) return { text };
+    const json: unknown = JSON.parse(text);
+    return JSON.stringify(json) === decoder.decode(compactJson(message.body)) ? { json } : { text };
+  } catch {
+    return text === undefined ? { base64: base64(message.body) } : { text };
+  }
+}
 
 /** Scans field names from the text, because V8's JSON.parse can confuse names that contain escapes. */
 function parseFields(text: Uint8Array | undefined): JsonMembers {

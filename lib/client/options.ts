@@ -68,6 +68,15 @@ export function warningsOf(response: unknown): readonly Warning[] {
   return Array.isArray(warnings) ? warnings.filter(Boolean) : [];
 }
 
+/** The warnings of a read whose format has no field for them. */
+export function headerWarnings(headers: Headers): readonly Warning[] {
+  try {
+    return warningsOf({ warnings: JSON.parse(headers.get('varve-warnings') ?? '[]') });
+  } catch {
+    return [];
+  }
+}
+
 /** Passes on all of the response's warnings, and returns the response. */
 export function withWarnings<Response>(response: Response, warn: Warn | undefined): Response {
   for (const { message } of warningsOf(response)) warn?.(String(message));
@@ -139,7 +148,7 @@ function converted(name: string, value: unknown): unknown {
 
 const PAGES =
   'stream key filter match matchUnfiltered fromDefault onGap pageBytes=max_bytes signal';
-const START = `${PAGES} from consumer commit generation track onFuture ifStreamId`;
+const START = `${PAGES} from consumer commit generation track onFuture ifStreamId newest`;
 const MEMBER = 'member max lease onLost onGap signal';
 const BATCH = 'publisher firstId=publishing_id epoch idempotencyKey signal';
 
@@ -164,7 +173,7 @@ export const normalize = {
   read: accepting('read', `${START} limit until`),
   follow: accepting('follow', START),
   consumer: accepting('consumer', 'stream name=consumer'),
-  consume: accepting('consume', `${PAGES} name=consumer pageMessages=limit`),
+  consume: accepting('consume', `${PAGES} name=consumer pageMessages=limit stopWhenIdle`),
   group: accepting('group', 'stream superStream name=group schema'),
   stream: accepting('stream', 'schema'),
   queue: accepting('queue', 'schema'),

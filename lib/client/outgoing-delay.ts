@@ -13,7 +13,7 @@ export interface OutgoingDelay {
 }
 
 /** The part of `Date` that the client uses. It never reads the local clock. */
-interface DateLike {
+export interface DateLike {
   getTime(): number;
 }
 

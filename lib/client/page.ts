@@ -5,11 +5,13 @@
 import { blockChunks, parseBlock } from '../wire/block.ts';
 import { BLOCKS_PARAMETER, decodeFrames, type Frame, MESSAGES_TYPE } from '../wire/frame.ts';
 import { decodeRecord } from '../wire/record.ts';
+import { isRelativeStart } from '../wire/relative-start.ts';
 import { Malformed, VarintReader } from '../wire/varint.ts';
 import { canDecompress } from '../wire/zstd.ts';
 import { badAnswer } from './client-error.ts';
 import { isFiltering, type ReadFilterOptions, readRequest } from './filter.ts';
 import { Message } from './message.ts';
+import { headerWarnings, type Warn, warnOnce } from './options.ts';
 import type { Transport, WholeAnswer } from './transport.ts';
 
 /** Requested messages that are no longer retained (SPEC O5, O16). */
@@ -21,9 +23,9 @@ export interface Gap {
   readonly lost?: true;
 }
 
-export interface Page {
+export interface Page<Payload = unknown> {
   /** Decoded as they are iterated; `count` and the offsets cost nothing. */
-  readonly messages: Iterable<Message>;
+  readonly messages: Iterable<Message<Payload>>;
   readonly count: number;
   /** The first message's offset, or `next` for an empty page. */
   readonly start: number;
@@ -34,6 +36,8 @@ export interface Page {
   readonly streamId: string;
   /** Set if the page starts at a consumer's stored offset. A commit that has it cannot undo a rewind. */
   readonly generation?: number;
+  /** Set if a consumer's read started at a position that moves, such as `next`, instead of a stored offset. */
+  readonly hasRelativeStart?: true;
   /** Messages missing before this page. */
   readonly gap?: Gap;
 }
@@ -56,6 +60,8 @@ export interface PageQuery extends ReadFilterOptions {
   readonly fromDefault?: number | string | undefined;
   /** How long to wait for the first message. */
   readonly waitSeconds?: number | undefined;
+  /** Gets each of the service's warnings once. */
+  readonly warn?: Warn | undefined;
 }
 
 export async function loadPage(
@@ -72,7 +78,12 @@ export async function loadPage(
     signal,
     waitMs: (waitSeconds ?? 0) * 1_000,
   });
+  reportReadWarnings(response.headers, query);
   return decodePage(response, query);
+}
+
+export function reportReadWarnings(headers: Headers, { warn }: PageQuery): void {
+  if (warn) for (const { message } of headerWarnings(headers)) warnOnce(warn, String(message));
 }
 
 /** Query parameters shared by pages and event streams. */
@@ -119,7 +130,14 @@ function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
     streamId,
     ...(headers.has('varve-generation') && { generation: Number(headers.get('varve-generation')) }),
     ...(gap && { gap }),
+    ...(hasRelativeStart(headers, query) && { hasRelativeStart: true }),
   };
+}
+
+function hasRelativeStart(headers: Headers, { consumer }: PageQuery): boolean {
+  if (consumer === undefined) return false;
+  const [, from = 'stored'] = /"from":"([^"]*)"/.exec(headers.get('varve-resolved') ?? '') ?? [];
+  return isRelativeStart(from, headers.has('varve-clamped'));
 }
 
 /** `{"from":"-100","offset":20,"why":"…"}` */

@@ -6,23 +6,31 @@ import { READ_LIMIT_MAX } from '../wire/request-limits.ts';
 import type { ReadFilterOptions } from './filter.ts';
 import { linkAbort } from './linked-abort.ts';
 import type { Message } from './message.ts';
+import type { Warn } from './options.ts';
+import type { DateLike } from './outgoing-delay.ts';
 import type { Gap, Page, PageQuery } from './page.ts';
+import { type Position, writePosition } from './position.ts';
 import { letRequestsLeave } from './timer.ts';
+
+/** The service stores no offset for such a consumer (SPEC C5). */
+const NEVER_STORED_PREFIX = 'amq.ctag-';
 
 export interface StartOptions extends ReadFilterOptions {
   readonly stream: string;
-  /** A position of the API: an offset, `first` (the default), `last`, `next`, -100, `ts:…`, `1h`. */
-  readonly from?: number | string;
+  /** `first` by default. A count such as -100 applies before `key` and `filter`. */
+  readonly from?: Position;
+  /** Instead of `from`: starts at the newest messages that match `key` and `filter`, this many of them. */
+  readonly newest?: number;
   /** Reads as this consumer: without `from` it starts at the offset that is stored for it. */
   readonly consumer?: string;
   /** Advances the consumer's stored offset to this value before reading. */
   readonly commit?: number;
   /** The `generation` of the page that `commit` refers to. */
   readonly generation?: number;
-  /** Prefers the consumer's stored offset, using `from` only when there is none. */
+  /** Prefers the consumer's stored offset, using `from` only when there is none. A relative `from` is then stored. */
   readonly track?: boolean;
   /** Where a consumer without a stored offset starts; `first` by default. */
-  readonly fromDefault?: number | string;
+  readonly fromDefault?: Position;
   /** Called before the first message after a gap. Without it, a gap fails with `offset_trimmed`. */
   readonly onGap?: (gap: Gap) => void;
   /** For an offset past the tail: start at the tail (the default) or fail with 416 `offset_past_tail`. */
@@ -37,12 +45,16 @@ export interface StartOptions extends ReadFilterOptions {
 export interface ReadOptions extends StartOptions {
   /** Maximum messages across all pages. */
   readonly limit?: number;
-  /** Ends before the first message of this time or later: milliseconds, or RFC 3339. */
-  readonly until?: number | string;
+  /** Ends before the first message of this time or later: milliseconds, RFC 3339 or a Date. */
+  readonly until?: number | string | DateLike;
 }
 
 export interface ReportsGeneration {
   readonly onGeneration?: (generation: number) => void;
+}
+
+interface ReportsWarnings {
+  readonly warn?: Warn | undefined;
 }
 
 export type LoadPage = (query: PageQuery, signal: AbortSignal) => Promise<Page>;
@@ -55,12 +67,20 @@ export interface ReadCursor {
   streamId: string | undefined;
 }
 
+/** Each page repeats a warning. With a function of its own, every reader reports it once. */
+export function withOwnWarnings<Options>(options: Options, warn: Warn | undefined): Options {
+  return { ...options, warn: (message: string) => warn?.(message) };
+}
+
 export function startOf({ from, consumer }: StartOptions): ReadCursor {
-  return { from: from ?? (consumer === undefined ? 'first' : undefined), streamId: undefined };
+  return {
+    from: writePosition('from', from) ?? (consumer === undefined ? 'first' : undefined),
+    streamId: undefined,
+  };
 }
 
 /** Only the first request names the consumer. Later ones use the cursor. */
-export function pageQuery(options: ReadOptions, cursor: ReadCursor): PageQuery {
+export function pageQuery(options: ReadOptions & ReportsWarnings, cursor: ReadCursor): PageQuery {
   const { from, streamId } = cursor;
   const { stream, onGap, onFuture = 'clamp', until, pageBytes } = options;
   const { filter, match, matchUnfiltered, key } = options;
@@ -76,7 +96,8 @@ export function pageQuery(options: ReadOptions, cursor: ReadCursor): PageQuery {
     // Clamping an offset that the server returned would move the reader back.
     onFuture: streamId === undefined ? onFuture : 'error',
     bytesMax: pageBytes,
-    until,
+    until: writePosition('until', until),
+    warn: options.warn,
     ...(streamId === undefined && consumerQuery(options)),
   };
 }
@@ -86,7 +107,26 @@ export function firstQuery(options: ReadOptions): PageQuery {
 }
 
 function consumerQuery({ consumer, commit, generation, track, fromDefault }: StartOptions) {
-  return { consumer, commit, generation, track, fromDefault };
+  return {
+    consumer,
+    commit,
+    generation,
+    track,
+    fromDefault: writePosition('fromDefault', fromDefault),
+  };
+}
+
+/** Stores a new consumer's relative start before its first page, because a restart would resolve it to a later offset (SPEC C10). */
+export async function loadTracked(
+  load: LoadPage,
+  query: PageQuery,
+  signal: AbortSignal,
+): Promise<Page> {
+  const page = await load(query, signal);
+  if (!page.hasRelativeStart || query.consumer?.startsWith(NEVER_STORED_PREFIX)) return page;
+  const { gap, start, generation, streamId } = page;
+  // The page is read again, because another reader with this name may have stored its start first.
+  return await load({ ...query, commit: gap?.requested ?? start, generation, streamId }, signal);
 }
 
 export async function* readPages(
@@ -96,8 +136,10 @@ export async function* readPages(
 ): AsyncGenerator<Page, void, void> {
   const abort = linkAbort(options.signal);
   let left = options.limit ?? Number.POSITIVE_INFINITY;
-  const loadAt = (place: ReadCursor) =>
-    load({ ...pageQuery(options, place), limit: Math.min(left, READ_LIMIT_MAX) }, abort.signal);
+  const loadAt = (place: ReadCursor) => {
+    const query = { ...pageQuery(options, place), limit: Math.min(left, READ_LIMIT_MAX) };
+    return query.track ? loadTracked(load, query, abort.signal) : load(query, abort.signal);
+  };
   try {
     let prefetch: Promise<Page> | undefined = left > 0 ? loadAt(cursor) : undefined;
     while (prefetch !== undefined) {

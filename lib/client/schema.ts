@@ -3,7 +3,7 @@
 import { decodeRecord } from '../wire/record.ts';
 import { VarintReader } from '../wire/varint.ts';
 import type { Claim, HeldClaim } from './claim.ts';
-import { type ClientError, invalid } from './client-error.ts';
+import { ClientError, invalid } from './client-error.ts';
 import { isDescribed } from './exact-json.ts';
 import { type GroupPlace, ignored } from './group-request.ts';
 import { Message } from './message.ts';
@@ -11,6 +11,7 @@ import { InvalidPayload, type Nack, rejectionOf } from './nack.ts';
 import { type Warn, warnOnConsole, warnOnce } from './options.ts';
 import { isSequential } from './order.ts';
 import { type OutgoingMessage, prepareMessage } from './outgoing-message.ts';
+import type { Page } from './page.ts';
 import type { DeliveredMessage } from './received.ts';
 import { type Issue, keysOf, type Result, validateStored } from './stored-dates.ts';
 
@@ -217,23 +218,35 @@ export async function checkClaimed(
   }
 }
 
-async function readingError(schema: Schema, message: Message): Promise<ClientError | undefined> {
+async function readingError(
+  schema: Schema,
+  message: Message,
+  stream: string | undefined,
+): Promise<ClientError | undefined> {
+  const { offset } = message;
+  const error = (text: string, cause?: unknown): ClientError =>
+    new ClientError(text, {
+      code: 'invalid_request',
+      details: { field: 'json', stream, offset },
+      cause,
+    });
+  const place = () => `offset ${offset}${stream ? ` of stream ${JSON.stringify(stream)}` : ''}`;
   try {
     const nack = await validate(schema, message);
-    return nack && invalid('json', nack.message);
+    return nack && error(`${nack.message} (at ${place()})`);
   } catch (cause) {
-    const { reason } = rejectionOf(cause);
-    return invalid('json', `the schema threw at offset ${message.offset}: ${reason}`, cause);
+    return error(`the schema threw at ${place()}: ${rejectionOf(cause).reason}`, cause);
   }
 }
 
 /** A reader cannot reject a message, so `json()` of an invalid one throws. */
 export async function* checkedReading(
   schema: Schema,
-  messages: AsyncIterable<Message>,
+  messages: AsyncIterable<Message> | Iterable<Message>,
+  stream?: string,
 ): AsyncGenerator<Message, void, void> {
   for await (const message of messages) {
-    const error = await readingError(schema, message);
+    const error = await readingError(schema, message, stream);
     if (error)
       Object.defineProperty(message, 'json', {
         value(): never {
@@ -242,6 +255,21 @@ export async function* checkedReading(
       });
     yield message;
   }
+}
+
+/** Decodes the whole page at once, because a validator can be asynchronous. */
+export async function checkedPage(schema: Schema, page: Page, stream: string): Promise<Page> {
+  const messages: Message[] = [];
+  for await (const message of checkedReading(schema, page.messages, stream)) messages.push(message);
+  return { ...page, messages };
+}
+
+export async function* checkedPages(
+  schema: Schema,
+  pages: AsyncIterable<Page>,
+  stream: string,
+): AsyncGenerator<Page, void, void> {
+  for await (const page of pages) yield await checkedPage(schema, page, stream);
 }
 
 /** Rejects the claim's invalid messages and those for which `check` throws, and returns a view of the rest. */

@@ -1,7 +1,7 @@
 /** Declares, inspects and maintains one stream, and publishes atomic batches to it. */
 
 import { badAnswer } from './client-error.ts';
-import type { ConsumerInfo } from './consumer.ts';
+import type { ConsumeOptions, ConsumerInfo, ConsumerOptions } from './consumer.ts';
 import { declarationOf } from './declaration.ts';
 import type { FollowOptions } from './follow.ts';
 import type { Group } from './group.ts';
@@ -9,6 +9,8 @@ import type { Duration, GroupEntry } from './group-settings.ts';
 import { Handlers } from './handlers.ts';
 import type { JsonMembers, Message } from './message.ts';
 import { normalize } from './options.ts';
+import type { Page } from './page.ts';
+import { type Position, writePosition } from './position.ts';
 import {
   type BatchOptions,
   type DelayedReceipt,
@@ -134,22 +136,36 @@ export interface StreamMethods<Payload = unknown, Sent = Payload> {
   ): Publisher<Input>;
 }
 
+/** The client's readers of pages, applied to one stream and its schema. */
+export interface PageMethods<Payload = unknown> {
+  /** Like `read`, but yields pages. */
+  pages(options?: Own<ReadOptions>): Reading<Page<Payload>>;
+  /** Follows pages from a consumer's stored offset. Requesting a page commits the previous one. */
+  consume(options: Own<ConsumerOptions> & ConsumeOptions): Reading<Page<Payload>>;
+}
+
 export class Stream<Payload = unknown, Input = Payload> extends Handlers<Payload> {
   readonly read: StreamMethods<Payload>['read'];
   readonly follow: StreamMethods<Payload>['follow'];
+  readonly pages: PageMethods<Payload>['pages'];
+  readonly consume: PageMethods<Payload>['consume'];
   readonly group: StreamMethods<Payload>['group'];
   readonly publisher: StreamMethods<Payload, Input>['publisher'];
   readonly #resource: Resource;
 
   constructor(
     resource: Resource,
-    { read, follow, group, publisher }: StreamMethods<Payload, Input>,
+    { read, follow, group, publisher, ...others }: StreamMethods<Payload, Input>,
     schema?: Schema,
   ) {
     super({ ...resource.tools, path: () => resource.path }, schema);
     this.#resource = resource;
     this.read = read;
     this.follow = follow;
+    // The released signature lacks these, but `connect` always passes them.
+    const { pages, consume } = others as PageMethods<Payload>;
+    this.pages = pages;
+    this.consume = consume;
     this.group = group;
     this.publisher = publisher;
   }
@@ -230,18 +246,21 @@ export class Stream<Payload = unknown, Input = Payload> extends Handlers<Payload
   }
 
   /** Converts a position, such as `'1h'` or `-100`, to an offset. */
-  async resolve(from: number | string): Promise<number> {
+  async resolve(from: Position): Promise<number> {
     const result = await this.#resource
       .at('offsets')
-      .call<{ resolved: { offset: number } }>('GET', { query: { from } });
+      .call<{ resolved: { offset: number } }>('GET', {
+        query: { from: writePosition('from', from) },
+      });
     return result.resolved.offset;
   }
 
   /** Presigned URLs for reading directly from S3. Requires the AWS store. */
-  readPlan(
-    options: { readonly from?: number | string; readonly maxBytes?: number } = {},
+  async readPlan(
+    options: { readonly from?: Position; readonly maxBytes?: number } = {},
   ): Promise<ReadPlan> {
-    return this.#resource.at('read-plan').call('POST', { body: options });
+    const body = { ...options, from: writePosition('from', options?.from) };
+    return await this.#resource.at('read-plan').call('POST', { body });
   }
 
   async fencingToken(): Promise<string | null> {

@@ -15,7 +15,7 @@ export interface StopOptions {
 /** A longer `setTimeout` fires immediately. */
 const TIMER_MS_MAX = 24 * 86_400_000;
 
-function parseMs(field: string, duration: Duration): number {
+export function parseMs(field: string, duration: Duration): number {
   const ms = millisecondsOf(duration);
   if (typeof ms === 'number' && ms <= TIMER_MS_MAX) return ms;
   throw invalid(

@@ -76,6 +76,25 @@ test('AM14: tracking stores the lowest unacknowledged offset', async ({ api, bro
   expect((await api.call('GET /v1/streams/s/consumers/me')).json().next).toBe(3);
 });
 
+test('C10: a tracking consumer keeps its start, although it got no message', async ({
+  api,
+  ch,
+}) => {
+  await declare(ch);
+  await send(ch, 's', 'ab');
+  await ch.prefetch(10);
+  const options = {
+    consumerTag: 'me',
+    arguments: { 'x-stream-offset': 'next', 'x-stream-automatic-offset-tracking': true },
+  };
+  await consume(ch, 's', options);
+  await ch.cancel('me');
+  await send(ch, 's', 'cdef');
+
+  expect(await storedOf(api, 'me')).toBe(2);
+  expect(offsets(await (await consume(ch, 's', options)).take(4))).toEqual([2, 3, 4, 5]);
+});
+
 for (const trigger of ['an ack', 'a heartbeat'])
   test(`C9: a consumer continues from a rewind after ${trigger}`, async ({ api, ch }) => {
     await declare(ch);

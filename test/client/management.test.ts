@@ -1,6 +1,8 @@
 /** The client's management methods, option spellings and tokens, against the real API. */
 import { readFileSync } from 'node:fs';
 import { expect, vi } from 'vitest';
+import { Context } from '../../lib/cli/shared/context.ts';
+import { connect } from '../../lib/client/connect.ts';
 import { inProcess } from '../support/api-test.ts';
 import { all, clientOf, fetchOf, interceptedFetch } from '../support/client/client-api.ts';
 
@@ -61,7 +63,7 @@ async function useQueues(varve) {
     skips: [{ reason: 'not_dead_letter', count: 2 }],
   });
   expect([(await queue.errors()).items, await queue.discard({ offsets: [99] })]).toEqual([[], 0]);
-  expect(await queue.purge()).toEqual({ purged: 2 });
+  expect(await queue.purge()).toMatchObject({ purged: 2 });
   await usePush(queue);
   await queue.delete();
 }
@@ -103,7 +105,7 @@ async function useStreams(varve) {
   expect(await varve.delayed.count()).toBe(0);
 
   expect(await Array.fromAsync(stream.trace({ offset: 1 }))).toHaveLength(1);
-  expect([await stream.trim(1), await stream.purge()]).toEqual([{ first: 1 }, { purged: 1 }]);
+  expect([await stream.trim(1), await stream.purge()]).toMatchObject([{ first: 1 }, { purged: 1 }]);
   expect(await stream.describe()).toMatchObject({ messages: 0 });
   await stream.delete();
   await stream.delete({ ifExists: true });
@@ -172,15 +174,7 @@ async function useService({ service }) {
   expect(await service.metrics()).toContain('varve_');
 }
 
-test('the client calls every operation of the API, except for its documentation', async ({
-  api,
-}) => {
-  const calls = [];
-  const onWarning = vi.fn();
-  const varve = clientOf(api, {
-    onWarning,
-    fetch: interceptedFetch(api, (call) => void calls.push(call)),
-  });
+async function useEverything(varve) {
   for (const use of [
     useStreams,
     useQueues,
@@ -191,14 +185,82 @@ test('the client calls every operation of the API, except for its documentation'
     useSchedules,
   ])
     await use(varve);
+}
 
-  const { paths } = JSON.parse(readFileSync('test/golden/openapi.json', 'utf8'));
-  const unused = Object.entries(paths)
-    .flatMap(([path, methods]) => Object.keys(methods).map((method) => `${method} ${path}`))
-    .filter((route) => {
-      const pattern = new RegExp(`^${route.replace(/\{\w+\}/g, '[^/]+')}(\\?|$)`, 'i');
-      return !route.startsWith('head') && !calls.some((call) => pattern.test(call));
-    });
+const DOCUMENT = JSON.parse(readFileSync('test/golden/openapi.json', 'utf8'));
+
+const OPERATIONS = Object.entries(DOCUMENT.paths).flatMap(([path, { head: _, ...methods }]) =>
+  Object.entries(methods).map(([method, { responses }]) => ({
+    route: `${method} ${path}`,
+    pattern: new RegExp(`^${method} ${path.replace(/\{\w+\}/g, '[^/?]+')}(\\?|$)`, 'i'),
+    canWarn: Object.values(responses).some(({ content }) => {
+      const { $ref = '', ...inline } = content?.['application/json']?.schema ?? {};
+      return (DOCUMENT.components.schemas[$ref.split('/').at(-1)] ?? inline).properties?.warnings;
+    }),
+  })),
+);
+
+/** Adds a warning to each response that can have one, and lists its text in `sent`. */
+function warningFetch(api, sent) {
+  return async (url, init) => {
+    const call = `${init.method} ${new URL(url).pathname}`;
+    const { route, canWarn } = OPERATIONS.find(({ pattern }) => pattern.test(call));
+    const response = await fetchOf(api)(url, init);
+    // The store in memory has no read plans.
+    if (call === 'POST /v1/streams/planned/read-plan') return Response.json({ warnings: warn() });
+    if (!canWarn || !response.ok) return response;
+    if (response.headers.get('content-type').startsWith('application/json'))
+      return Response.json({ ...(await response.json()), warnings: warn() }, response);
+    const headers = [...response.headers, ['varve-warnings', JSON.stringify(warn())]];
+    return new Response(response.body, { headers });
+
+    function warn() {
+      const message = `${route} #${sent.length}`;
+      sent.push(message);
+      return [{ code: 'careful', field: message, message }];
+    }
+  };
+}
+
+test.for(
+  Object.entries({
+    onWarning: (fetch, onWarning) => connect({ url: 'http://127.0.0.1:1', fetch, onWarning }),
+    'standard error': (fetch, report) => {
+      const stderr = { write: (line) => report(/^varve: warning: (.*)\n$/.exec(line)?.[1]) };
+      return Object.assign(new Context({ env: {}, stderr }, {}), { fetch }).client;
+    },
+  }),
+)(
+  'IN20: the warnings of every operation in the OpenAPI document reach %s',
+  async ([, clientWith], { api }) => {
+    const sent = [];
+    const reported = [];
+    const varve = clientWith(warningFetch(api, sent), (text) => reported.push(text));
+
+    await useEverything(varve);
+    await varve.stream('planned').readPlan();
+
+    expect(reported).toEqual(sent);
+    expect(new Set(sent.map((text) => text.split(' #')[0]))).toEqual(
+      new Set(OPERATIONS.filter(({ canWarn }) => canWarn).map(({ route }) => route)),
+    );
+  },
+);
+
+test('the client calls every operation of the API, except for its documentation', async ({
+  api,
+}) => {
+  const calls = [];
+  const onWarning = vi.fn();
+  const varve = clientOf(api, {
+    onWarning,
+    fetch: interceptedFetch(api, (call) => void calls.push(call)),
+  });
+  await useEverything(varve);
+
+  const unused = OPERATIONS.filter(({ pattern }) => !calls.some((call) => pattern.test(call))).map(
+    ({ route }) => route,
+  );
   expect(unused).toEqual(['get /v1/openapi.json', 'get /v1/docs']);
   expect(onWarning).not.toHaveBeenCalled();
 });

@@ -104,6 +104,9 @@ async function oneDefinition(varve: Client): Promise<void> {
   pushEvent(bad, { queue: jobs });
 
   await days.group('g').work((day) => expectTypeOf(day.json().at).toEqualTypeOf<Date>());
+  for (const pages of [days.pages({ from: new Date() }), days.consume({ name: 'c' })])
+    for await (const { messages } of pages)
+      expectTypeOf(messages).toEqualTypeOf<Iterable<Message<{ at: Date }>>>();
   await parts.group('g').work((day) => expectTypeOf(day.json().at).toEqualTypeOf<Date>());
   for (const source of [days, parts, jobs, days.group('g')]) {
     source.handler((day) => expectTypeOf(day.json().at).toEqualTypeOf<Date>());

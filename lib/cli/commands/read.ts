@@ -3,6 +3,7 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
+import { isFiltering } from '../../client/filter.ts';
 import type { Message } from '../../client/message.ts';
 import type { Gap } from '../../client/page.ts';
 import type { ReadOptions } from '../../client/read.ts';
@@ -30,6 +31,7 @@ export function addRead(program: Command, context: Context): void {
   const command = (name: string) =>
     withFilter(program.command(`${name} <stream>`))
       .option('--from <position>', 'an offset, first, last, next, -100, 1h or a time', position)
+      .option('--newest <count>', 'start at this many of the newest matching messages', integer)
       .option('-f, --follow', 'wait for new messages')
       .option('-k, --key <key>', 'only messages with this key')
       .option('--match-unfiltered', 'include messages without a filter value')
@@ -54,7 +56,9 @@ export function addRead(program: Command, context: Context): void {
         'read orders --json | jq .json.total',
       ),
     )
-    .action((stream, options) => read(context, { stream, ...options }));
+    .action(async (stream, options) => {
+      await read(context, { stream, ...options });
+    });
   command('tail')
     .description('print the latest messages')
     .option(
@@ -64,16 +68,34 @@ export function addRead(program: Command, context: Context): void {
       10,
     )
     .option('--limit <count>', 'stop after this many', integer)
-    .addHelpText('after', examples('tail -f orders', 'tail -f -n 0 orders -H region=eu'))
-    .action((stream, { lines, ...options }) =>
-      read(context, { stream, from: lines === 0 ? 'next' : -lines, ...options }),
+    .addHelpText(
+      'after',
+      examples(
+        'tail -f orders',
+        'tail orders --key customer-7 --newest 20',
+        'tail -f -n 0 orders -H region=eu',
+      ),
+    )
+    .action((stream, { lines, ...options }) => tail(context, lines, { stream, ...options }));
+}
+
+async function tail(context: Context, lines: number, options: Options): Promise<void> {
+  const hasStart = options.from !== undefined || options.newest !== undefined;
+  const from = lines === 0 ? 'next' : -lines;
+  const count = await read(context, hasStart ? options : { ...options, from });
+  if (count === 0 && lines > 0 && !hasStart && isFiltering(options))
+    context.warn(
+      `none of the last ${lines} messages matches; to search further back, use --newest ${lines}`,
     );
 }
 
+/** Returns the number of messages printed. */
 async function read(
   context: Context,
   { follow, raw, consumer: name, limit = Number.POSITIVE_INFINITY, ...flags }: Options,
-): Promise<void> {
+): Promise<number> {
+  if (flags.newest !== undefined && (flags.from ?? name) !== undefined)
+    throw new UsageError('--newest sets the start; use it without --from and --consumer');
   if (raw && context.options.json) throw new UsageError('use either --raw or --json');
   if (follow && flags.until !== undefined) throw new UsageError('use either --follow or --until');
 
@@ -93,8 +115,13 @@ async function read(
   const source = { options, limit, isLive: follow === true && limit > 0 };
   const batches =
     name === undefined ? plainBatches(context, source) : consumerBatches(context, name, source);
-  for await (const messages of batches) await context.write(render(messages), name !== undefined);
+  let count = 0;
+  for await (const messages of batches) {
+    await context.write(render(messages), name !== undefined);
+    count += messages.length;
+  }
   if (lost > 0) throw new Error(`${lost} messages are missing from storage; run "varve audit"`);
+  return count;
 }
 
 interface Source {

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline/promises';
 import { type Client, connect } from '../../client/connect.ts';
+import { headerWarnings, type Warning, warningsOf } from '../../client/options.ts';
 import { printable, printableLines } from '../../core/quote.ts';
 import { collect, loadEach, optional } from '../../health/loading.ts';
 import { type Address, parseAddress } from './address.ts';
@@ -128,15 +129,7 @@ export class Context {
 
   /** Prints each kind once, because an upload repeats it in every batch. */
   async #printWarnings(response: Response): Promise<void> {
-    if (!response.headers.get('content-type')?.startsWith('application/json')) return;
-    // The client reports an unreadable body.
-    const { warnings } = Object(
-      await response
-        .clone()
-        .json()
-        .catch(() => undefined),
-    );
-    for (const { code, field, message } of Array.isArray(warnings) ? warnings : []) {
+    for (const { code, field, message } of await warningsIn(response)) {
       const kind = `${code} ${field}`;
       // The field of an import or a policy has a path, and no flag.
       const text = /^dead_letter_/.test(field) ? withDeadLetterFlags(message) : message;
@@ -169,4 +162,16 @@ export class Context {
       },
     });
   }
+}
+
+async function warningsIn(response: Response): Promise<readonly Warning[]> {
+  const { headers } = response;
+  if (!headers.get('content-type')?.startsWith('application/json')) return headerWarnings(headers);
+  // The client reports an unreadable body.
+  return warningsOf(
+    await response
+      .clone()
+      .json()
+      .catch(() => undefined),
+  );
 }

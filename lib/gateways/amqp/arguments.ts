@@ -130,6 +130,8 @@ const STREAM_DEFAULTS = {
 
 export interface StreamOptions {
   readonly position: Position;
+  /** The position as a read would write it. */
+  readonly from: string;
   /** If set, a stored offset overrides the position, and acks update it. */
   readonly trackedAs: ConsumerName | undefined;
   readonly filter: MessageFilter | undefined;
@@ -155,6 +157,7 @@ export function streamOptions(method: Method<'basic.consume'>, dialect: Dialect)
     : undefined;
   return {
     position,
+    from: position.kind === 'time' ? `ts:${position.ms}` : text,
     trackedAs: name && !isNeverStored(name) ? name : undefined,
     filter: streamFilter(args, sourceText(json, 'x-stream-filter'), defaults.match),
   };

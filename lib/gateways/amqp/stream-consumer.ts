@@ -16,6 +16,7 @@ import {
   type Write,
 } from '../../services/subscriptions/consumer.ts';
 import type { WireRecord } from '../../wire/record.ts';
+import { isRelativeStart } from '../../wire/relative-start.ts';
 import { streamOptions } from './arguments.ts';
 import { asBuffer, SHORT_STRING_BYTES_MAX } from './codec/bytes.ts';
 import type { Method } from './codec/methods.ts';
@@ -37,20 +38,41 @@ export async function consumeStream(
   consumer: Consumer,
 ): Promise<Subscription> {
   const { components, takeTurn } = gateway;
-  const { position, trackedAs, filter } = streamOptions(method, components.dialect);
+  const { position, from, trackedAs, filter } = streamOptions(method, components.dialect);
   const state = await loadStream(components, stream);
   const follow = () =>
     followStream(components, {
       stream,
       position,
+      from,
       ifStreamId: state.streamId,
       onGap: 'continue',
       onFuture: 'clamp',
       ...(trackedAs && { consumer: { name: trackedAs, track: true, otherwise: { position } } }),
       ...(filter && { filtering: { filter, takeTurn } }),
     });
-  const source = { stream, state, trackedAs, follow, following: await follow() };
+  let following = await follow();
+  const { resolved, clamped = false, generation } = following.metadata;
+  if (trackedAs && isRelativeStart(resolved.from, clamped)) {
+    await advance(
+      components,
+      { stream, state, name: trackedAs },
+      { next: resolved.offset, generation },
+    );
+    // Another consumer with this tag may have stored its start first.
+    following = await follow();
+  }
+  const source = { stream, state, trackedAs, follow, following };
   return new StreamSubscription(gateway, source, consumer);
+}
+
+function advance(
+  components: GatewayDependencies['components'],
+  { stream, state, name }: Pick<Source, 'stream' | 'state'> & { readonly name: ConsumerName },
+  { next, generation }: { readonly next: number; readonly generation: number | undefined },
+): ReturnType<typeof storeOffset> {
+  const input = { field: 'x-stream-offset', value: next };
+  return storeOffset(components, state, { stream, name, kind: 'advance', next, generation, input });
 }
 
 function exchangeOf({ properties }: WireRecord): string {
@@ -207,14 +229,11 @@ class StreamSubscription implements Subscription {
     const [next = this.#next] = this.#open;
     if (name === undefined || this.#successor !== undefined) return;
     const { components } = this.#gateway;
-    const { kind, stored } = await storeOffset(components, state, {
-      stream,
-      name,
-      kind: 'advance',
-      next,
-      generation: this.#generation,
-      input: { field: 'x-stream-offset', value: next },
-    });
+    const { kind, stored } = await advance(
+      components,
+      { stream, state, name },
+      { next, generation: this.#generation },
+    );
     if (kind === 'stale') this.#restart();
     else if (this.#generation !== undefined)
       this.#generation = await visibleGeneration(components, stored);

@@ -1,0 +1,44 @@
+/** What the reading commands print about positions. */
+import { beforeAll, expect, test } from 'vitest';
+import { startServer } from '../../lib/cli/start-server.ts';
+import { runCli } from '../support/cli.ts';
+
+let url = '';
+const varve = (command) => runCli(command, { env: { VARVE_URL: url } });
+
+beforeAll(async () => {
+  const server = await startServer();
+  url = server.url;
+  await varve('publish s --create --key k a b c');
+  await varve('publish s 0 1 2 3 4 5 6 7 8 9');
+  await varve('groups create s g');
+  return () => server.close();
+});
+
+test.for([
+  ['read s --from 1767225600000', 'ts:1767225600000'],
+  ['read s --from 1767225600 --json', 'past the end'],
+  ['read s --from 99 --consumer c', 'past the end'],
+  ['read s --filter {"a":{"b":1}} --raw', 'never matches'],
+  ['groups seek s g 1767225600', 'skips 13 messages.*seek to 0'],
+  ['groups create s h --start 99', 'skips 13 messages'],
+])('IN20 O19: varve %s warns once', async ([command, text]) => {
+  expect(await varve(command)).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(`^varve: warning: .*${text}.*\n$`),
+  });
+});
+
+test('O21: --newest counts matching messages, and an empty tail names it', async () => {
+  expect(await varve('tail s --key k')).toMatchObject({
+    out: '',
+    err: expect.stringContaining('--newest 10'),
+  });
+  for (const command of ['read s', 'tail s', 'tail s -f --limit 2'])
+    expect(await varve(`${command} --key k --newest 2 --raw`)).toEqual({
+      code: 0,
+      out: 'b\nc',
+      err: '',
+    });
+  expect((await varve('read s --newest 2 --from 0')).err).toContain('without --from');
+});
