@@ -14,6 +14,7 @@ import {
   type WithCallback,
   warnOfCallback,
 } from './group-settings.ts';
+import type { Warning } from './options.ts';
 import { type Position, writePosition } from './position.ts';
 import { type HandlerError, Push, type PushStatus } from './push.ts';
 import { Receiver } from './receiver.ts';
@@ -89,6 +90,8 @@ export interface GroupInfo extends GroupEntry, GroupDescription {
   readonly oldest?: { readonly offset: number; readonly timestamp: number | null } | null;
   /** Set for a plain stream whose group has too many keys waiting. Under key order, it takes no new message. */
   readonly waiting_keys_full?: true;
+  /** Set if the group's filter may not select what was meant. */
+  readonly warnings?: readonly Warning[];
   /** Set if the group has a push target. */
   readonly push?: PushStatus;
   /** Set for super streams. */

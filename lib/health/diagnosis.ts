@@ -9,7 +9,6 @@ import type {
   QueueInfo,
   StreamInfo,
 } from '../client/connect.ts';
-import { warningsOf } from '../client/options.ts';
 import { duration, plural } from './units.ts';
 
 export interface Vitals {
@@ -149,8 +148,8 @@ const FILTER_PROBLEMS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** A group that passes over the wanted messages has no backlog to show for it (SPEC F12). */
-function diagnoseFilter(group: GroupInfo): Finding[] {
-  return warningsOf(group).flatMap(({ code, field, message }) => {
+function diagnoseFilter({ warnings = [] }: GroupInfo): Finding[] {
+  return warnings.flatMap(({ code, field, message }) => {
     const text = FILTER_PROBLEMS.get(code);
     const advice = message.slice(message.indexOf(field));
     return text === undefined ? [] : [{ tone: 'warn', text, advice }];
