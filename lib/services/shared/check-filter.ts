@@ -32,7 +32,7 @@ export function checkGroupFilter(
 /** Paced, because an import can have megabytes of filters. */
 export async function checkGroupFilters(
   { layout, clock }: Pick<Components, 'layout' | 'clock'>,
-  groups: readonly FilteredGroup[]
+  groups: readonly FilteredGroup[],
 ): Promise<FilterWarning[]> {
   if (groups.every(({ settings }) => settings.filter.text === undefined)) return [];
   return await paced(clock, groupWarnings(groups, await layout.writable(LAYOUT_OF.filterLists)));
