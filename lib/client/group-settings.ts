@@ -7,7 +7,6 @@ import type { JsonMembers } from './message.ts';
 import { apiFields, type Warn, warnOnConsole, warnOnce } from './options.ts';
 import { type Order, parseOrdering } from './order.ts';
 import type { Position } from './position.ts';
-import type { HandlerOptions } from './work.ts';
 
 export type { Duration };
 
@@ -65,8 +64,9 @@ export type GroupUpdate = {
 };
 
 /** An object that also holds a handler's options, whose `onFailure` is a callback. */
-export type WithCallback<Settings> = Omit<Settings, 'onFailure'> &
-  Pick<HandlerOptions, 'onFailure'>;
+export type WithCallback<Settings> = Omit<Settings, 'onFailure'> & {
+  readonly onFailure?: (...failure: never[]) => void;
+};
 
 /** JSON leaves a function out, so the server cannot report it. */
 export function warnOfCallback(settings: object, warn: Warn = warnOnConsole): void {
