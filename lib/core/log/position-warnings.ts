@@ -16,6 +16,8 @@ export interface Placement extends Start {
   readonly position: Position;
   /** A seek to this offset delivers all that the group skipped. For a new group, the first retained offset. */
   readonly previous: Offset;
+  /** The failed and waiting messages that a seek finished because they would block the group (SPEC S26). */
+  readonly blockers?: number;
 }
 
 const YEAR_10000_MS = 253_402_300_800_000;
@@ -59,9 +61,23 @@ export function placementWarnings(
   nowMs: number,
 ): PositionWarning[] {
   const gaps = placements.flatMap(({ gap }) => gap ?? []);
-  return [endWarning(field, placements, nowMs), trimmedWarning(field, gaps)]
+  return [
+    endWarning(field, placements, nowMs),
+    trimmedWarning(field, gaps),
+    blockersWarning(field, placements),
+  ]
     .filter((warning) => warning !== undefined)
     .map((warning) => ({ ...warning, message: warning.message + undoText(placements) }));
+}
+
+function blockersWarning(
+  field: string,
+  placements: readonly Placement[],
+): PositionWarning | undefined {
+  const count = placements.reduce((sum, { blockers = 0 }) => sum + blockers, 0);
+  if (count === 0) return undefined;
+  const message = `the seek discarded ${messages(count)} that had failed or waited before the new position, so later ones now run without them`;
+  return { code: 'failed_messages_skipped', field, message };
 }
 
 function endWarning(

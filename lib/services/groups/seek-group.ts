@@ -1,13 +1,14 @@
 /** Moves the cursor of a group (SPEC S12). */
 
 import { committedOf } from '../../core/groups/group-state.ts';
-import { firstOf, fromOffset } from '../../core/groups/offset-runs.ts';
+import { countOf, firstOf, fromOffset } from '../../core/groups/offset-runs.ts';
 import { isDraining } from '../../core/groups/plan-lanes.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { type Offset, offset } from '../../core/log/ids.ts';
 import type { Placement } from '../../core/log/position-warnings.ts';
 import type { Components } from '../components.ts';
 import { locateStart, type StartRequest } from '../read/locate-start.ts';
+import { afterWrite } from '../shared/log-error.ts';
 import {
   type GroupReference,
   groupNotFound,
@@ -17,6 +18,7 @@ import {
 } from './load-group.ts';
 import { maintainRows } from './maintain-rows.ts';
 import { notifyChange, retryGroupUpdate, saveChange } from './save-change.ts';
+import { skipBlockers } from './skip-blockers.ts';
 
 export async function seekGroup(
   components: Components,
@@ -38,7 +40,14 @@ export async function seekGroup(
     if (outcome === 'gone') throw groupNotFound(reference);
     if (outcome !== 'done') return undefined;
     notifyChange(components, reference);
-    return { ...start, stream: reference.stream, position: to.position, previous };
+    const blockers = await skipBlockers(components, { before: loaded, target }).catch(afterWrite);
+    return {
+      ...start,
+      stream: reference.stream,
+      position: to.position,
+      previous: offset(Math.min(previous, firstOf(blockers) ?? previous)),
+      blockers: countOf(blockers),
+    };
   });
 }
 

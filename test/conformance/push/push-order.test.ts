@@ -1,9 +1,18 @@
-/** Key order and priorities, when one claim feeds many calls. */
+/** Key order, stream order and priorities, when one claim feeds many calls. */
 import { describe, expect, test } from 'vitest';
 import { loadGroup, queueReference } from '../../../lib/services/groups/load-group.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
-import { BUSY, DONE, FAILED, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
+import {
+  BUSY,
+  DONE,
+  FAILED,
+  failing,
+  GROUP,
+  HOOK,
+  pushing,
+  QUEUE,
+} from '../../support/push/pushing.ts';
 
 fileInProcess('its hand on the clock');
 
@@ -78,6 +87,60 @@ describe.each(STORES)('%s', (store) => {
     expect(push.texts()).toEqual(['a1', 'b1', 'a2']);
     expect(push.calls[2].atMs - push.calls[0].atMs).toBeLessThan(150);
   });
+
+  const KEPT = { ...DONE, keepsOrder: true };
+
+  test.each([
+    ['does not declare', DONE, ['a', 'b', 'c', 'd', 'e']],
+    ['declares', KEPT, ['a', 'b c d', 'e']],
+  ])('PU22: the calls of a target that %s that it keeps stream order', async (_, result, texts) => {
+    const push = await source(GROUP, { ordering: 'stream' });
+    push.handler = () => push.after(100, result);
+    await push.publish(GROUP, ...'abcde');
+
+    await push.start({ batch_size: 3, concurrency: 4 }, 1_000);
+
+    expect(push.texts()).toEqual(texts);
+    expect(push.openMax).toBe(1);
+    expect(await push.request(`GET ${GROUP}`)).toMatchObject({ committed: 5 });
+  });
+
+  test.each([
+    ['fails', FAILED, ['b', 'c', 'd', 'e f']],
+    ['is refused', BUSY, ['b', 'c d', 'e f']],
+    ['lists one failure', { ...KEPT, failures: [{ offset: 2 }] }, ['c', 'd', 'e f']],
+  ])('PU22: nothing passes a batch that %s', async (_, result, texts) => {
+    const push = await source(GROUP, { ordering: 'stream' });
+    push.handler = () => (push.calls.length === 2 ? result : KEPT);
+    await push.publish(GROUP, ...'abcdef');
+
+    await push.start({ batch_size: 3 }, 7_000);
+
+    expect(push.texts()).toEqual(['a', 'b c d', ...texts]);
+  });
+
+  test.each([
+    ['key', 'redrive', {}, ['a1', 'a2']],
+    ['stream', 'redrive', {}, ['a1', 'a2']],
+    ['stream', 'discard', {}, ['a2']],
+    ['stream', 'seek', { from: 1 }, ['a2']],
+  ])(
+    'S25: a held target with ordering %s continues after a %s',
+    async (ordering, action, body, texts) => {
+      const push = await source(GROUP, { ordering, on_failure: 'hold' });
+      push.handler = (call) => failing(call, ['a1'], { terminal: true });
+      await push.publish(GROUP, ...keyed('a1 a2'));
+      await push.start({ batch_size: 1 });
+      await push.pass(90_000, 5_000);
+      expect(push.texts()).toEqual(['a1']);
+
+      push.handler = () => DONE;
+      await push.request(`POST ${GROUP}/${action}`, body);
+      await push.pass(2_000);
+
+      expect(push.texts().slice(1)).toEqual(texts);
+    },
+  );
 
   test('PU7 Q3: one claim feeds the free slots by priority', async () => {
     const push = await source(QUEUE, { max_priority: 3 });
