@@ -118,7 +118,7 @@ test.for([
   const claim = await queue.receive({ max: 3 });
   await claim.ack();
 
-  expect(() => read[1].json()).toThrow('the schema threw at offset 1: Invalid URL');
+  expect(() => read[1].json()).toThrow('the schema threw at offset 1 of stream "s": Invalid URL');
   expect([read[2], ...claim.messages].map((one) => one.json())).toEqual(['c', 'a', 'c']);
   expect(await queue.describe()).toMatchObject({ retrying: 1, unacknowledged: 0 });
   expect(onWarning.mock.calls).toEqual([[expect.stringContaining('offset 1'), expect.any(Error)]]);

@@ -65,22 +65,23 @@ test.for([
     expect(warned(await call(`POST ${G}/seek`, { from: meant }))).toEqual([]);
 });
 
-test.for([['a retry in flight', {}, {}]])(
-  'O19: undoing a seek restores %s',
-  async ([, settings, rejection], { api }) => {
-    await retained(api, 0, 4);
-    const group = clientOf(api).stream('s').group('g');
-    await group.declare({ start: 1, backoff: { base: 0 }, ...settings });
-    const claim = await group.receive({ max: 2 });
-    await claim.nack(claim.messages, rejection);
-    await group.receive({ max: 1 });
+test.for([
+  ['a retry in flight', {}, {}],
+  ['a held message', { ordering: 'stream', onFailure: 'hold' }, { terminal: true }],
+])('O19: undoing a seek restores %s', async ([, settings, rejection], { api }) => {
+  await retained(api, 0, 4);
+  const group = clientOf(api).stream('s').group('g');
+  await group.declare({ start: 1, backoff: { base: 0 }, ...settings });
+  const claim = await group.receive({ max: 2 });
+  await claim.nack(claim.messages, rejection);
+  await group.receive({ max: 1 });
 
-    const { warnings } = await steps(api).call(`POST ${G}/seek`, { from: 99 });
-    await group.seek(Number(/seek to (\d+)/.exec(warnings[0].message)[1]));
+  const { warnings } = await steps(api).call(`POST ${G}/seek`, { from: 99 });
+  await group.seek(Number(/seek to (\d+)/.exec(warnings[0].message)[1]));
 
-    expect(offsets((await group.receive({ max: 9 })).messages)).toEqual(range(1, 4));
-  },
-);
+  const { messages } = await steps(api).call(`POST ${G}/receive`, { max: 9, keeps_order: true });
+  expect(offsets(messages)).toEqual(range(1, 4));
+});
 
 test('O19: an offset that is no longer retained gets a warning', async ({ api }) => {
   await retained(api, 20, 30);
