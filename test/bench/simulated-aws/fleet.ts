@@ -20,6 +20,8 @@ import { createDraw } from './slow-stores.ts';
 const UNITS_PER_SECOND = { write: 1_000, read: 3_000 };
 /** Far less burst capacity than DynamoDB keeps, so that a short run shows the sustained rate. */
 const BURST_MS = 200;
+/** A provisioned table saves up its unused capacity for this long. */
+const TABLE_BURST_MS = 300_000;
 /** As in lib/aws/sdk/aws-call.ts. */
 const BACKOFFS = { conflict: [10, 200], throttled: [50, 1_000] };
 const CONTENTION_MS_MAX = 5_000;
@@ -75,7 +77,11 @@ export function createFleet(seed: number) {
     });
     return { store, components, meter, telemetry: options.telemetry ?? telemetry };
   }
-  const instance = (stores = slow) => open(stores).components;
+  function connect() {
+    const seen = { throttled: Number.NEGATIVE_INFINITY };
+    return { ...slow, table: limited.port(seen), throttledMs: () => seen.throttled };
+  }
+  const instance = (stores = connect()) => open(stores).components;
   return {
     clock,
     sleep,
@@ -85,10 +91,7 @@ export function createFleet(seed: number) {
     /** The stores with their latencies and limits. */
     slow,
     /** The same for one instance, which learns when it is throttled. */
-    connect() {
-      const seen = { throttled: Number.NEGATIVE_INFINITY };
-      return { ...slow, table: limited.port(seen), throttledMs: () => seen.throttled };
-    },
+    connect,
     maintenance: () => open(slow).store.maintenance,
     table,
     objects,
@@ -96,6 +99,8 @@ export function createFleet(seed: number) {
     setUp: instance({ table, objects, autoExpress: false }),
     /** All capacity units so far. */
     totals: limited.totals,
+    /** Limits the write units a second of the whole table from now on, as provisioned capacity does. */
+    provision: (units: number) => limited.provision(units),
     /** The usage since the previous call. */
     takeUsage: () => limited.takeUsage(),
   };
@@ -166,6 +171,8 @@ class LimitedTable {
   readonly #sizes = new Map<string, number>();
   /** When a partition has paid off the units that it consumed. */
   readonly #busyUntil = new Map<string, number>();
+  #tableUnits = Number.POSITIVE_INFINITY;
+  #tableBusyUntil = 0;
   #usage = noUsage();
   readonly totals = { write: 0, read: 0 };
 
@@ -173,6 +180,10 @@ class LimitedTable {
     this.#table = table;
     this.#time = time;
     table.watch(({ key, after }) => this.#sizes.set(nameOf(key), writeUnits(after, after)));
+  }
+
+  provision(units: number) {
+    this.#tableUnits = units;
   }
 
   takeUsage() {
@@ -222,6 +233,7 @@ class LimitedTable {
   #obstacle({ name, kind, keys }) {
     const limitMs = this.#time.clock.elapsedMs() + BURST_MS;
     if (keys.some(({ k }) => this.#busyUntil.get(`${kind} ${k}`) > limitMs)) return 'throttled';
+    if (kind === 'write' && this.#tableBusyUntil > limitMs + TABLE_BURST_MS) return 'throttled';
     const needsLock = kind === 'write' || name === 'transactGet';
     if (!needsLock || !keys.some((key) => this.#locked.has(nameOf(key)))) return undefined;
     // DynamoDB bills a cancelled transaction.
@@ -258,6 +270,10 @@ class LimitedTable {
     const total = this.#size(keys);
     this.#usage[kind] += units;
     this.totals[kind] += units;
+    if (kind === 'write') {
+      const fromMs = Math.max(this.#tableBusyUntil, this.#time.clock.elapsedMs());
+      this.#tableBusyUntil = fromMs + (1_000 * units) / this.#tableUnits;
+    }
     for (const key of keys) {
       const share = (units * this.#size([key])) / total;
       const fromMs = Math.max(

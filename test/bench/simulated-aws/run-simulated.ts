@@ -17,6 +17,7 @@ import { measureBacklog, measureGroupTurns } from './group-rows.ts';
 import { MQTT_ROWS } from './mqtt-rows.ts';
 import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
 import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publish-rows.ts';
+import { OVERLOAD_ROWS } from './overload-rows.ts';
 import { PUSH_ROWS } from './push-rows.ts';
 import { PUSHED_SINGLE_ROWS } from './pushed-single-rows.ts';
 import { measureDelivery, measurePages } from './read-rows.ts';
@@ -113,6 +114,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...FAIR_ROWS,
       ...DEDUPLICATED_ROWS,
       ...GENERATION_ROWS,
+      ...OVERLOAD_ROWS,
     }),
   };
   // Their latencies cannot be scaled.
