@@ -1,6 +1,7 @@
 /** The dependencies and caches shared by all modules of the AWS store. */
 
 import type { LRUCache } from 'lru-cache';
+import type { AutoExpress } from '../core/log/auto-express-setting.ts';
 import type { StreamId } from '../core/log/ids.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Layout } from '../ports/layout.ts';
@@ -50,8 +51,7 @@ export interface AwsContext {
   readonly refCache: RefCache;
   /** The due time of the express flush that this process last scheduled, by stream id. */
   readonly scheduledFlushes: LRUCache<string, number>;
-  /** Whether busy queues use express storage by themselves. */
-  readonly autoExpress: boolean;
+  readonly autoExpress: AutoExpress;
   /** By stream id. */
   readonly expressDecisions: LRUCache<string, { isExpress: boolean; untilMs: number }>;
   /** The elapsed time at which the table last throttled this process. */

@@ -1,5 +1,6 @@
 /** Builds the store's context. Create one per process, because it owns the caches. */
 
+import type { AutoExpress } from '../core/log/auto-express-setting.ts';
 import { INVOCATIONS_DEFAULT } from '../core/push/invocations.ts';
 import type { Clock } from '../ports/clock.ts';
 import { type Layout, UNSHARED_LAYOUT } from '../ports/layout.ts';
@@ -41,7 +42,7 @@ export interface AwsStoreOptions {
   /** Invokes the push function. Absent when this process runs the push runners. */
   readonly invokeRunner?: ((event: PushEvent) => Promise<void>) | undefined;
   readonly pushInvocations?: number | undefined;
-  readonly autoExpress?: boolean | undefined;
+  readonly autoExpress?: AutoExpress | undefined;
   readonly throttledMs?: () => number;
 }
 

@@ -1,4 +1,5 @@
 /** Opens the store on one bucket and one table, without sending a request. */
+import type { AutoExpress } from '../core/log/auto-express-setting.ts';
 import type { Audit } from '../ports/audit.ts';
 import type { DirectReads } from '../ports/direct-reads.ts';
 import type { Maintenance } from '../ports/maintenance.ts';
@@ -23,7 +24,7 @@ export interface AwsLocation extends AwsSettings {
   /** The Lambda function that runs push runners. Without one, this process runs them. */
   readonly pushFunction?: string;
   readonly pushInvocations?: number;
-  readonly autoExpress?: boolean;
+  readonly autoExpress?: AutoExpress;
 }
 
 export interface OpenedAws extends StorePorts {

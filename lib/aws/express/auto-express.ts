@@ -1,9 +1,10 @@
 /**
- * Decides whether a standard queue stores a commit in the table (SPEC T19). The evidence is the refs and the schedule,
+ * Decides whether a standard queue or stream stores a commit in the table (SPEC T19). The evidence is the refs and the schedule,
  * which all instances share. A wrong decision costs only money, because readers follow each ref's mark.
  */
 
 import { isWaiting } from '../../core/clock-skew.ts';
+import { allowsAutoExpress } from '../../core/log/auto-express-setting.ts';
 import type { TailRef } from '../../format/tail-ref.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { hasFlushDue } from '../maintenance/due-work.ts';
@@ -33,7 +34,8 @@ export async function prefersExpress(
   bytes: number,
 ): Promise<boolean> {
   const { autoExpress, throttledMs, expressDecisions, clock } = context;
-  if (!autoExpress || !settings.queue || bytes > AUTO_BYTES_MAX) return false;
+  if (!allowsAutoExpress(autoExpress, Boolean(settings.queue))) return false;
+  if (bytes > AUTO_BYTES_MAX) return false;
   if (clock.elapsedMs() - throttledMs() < MINUTE_MS || !areMostlySmall(tail.refs)) return false;
   const nowMs = clock.nowMs();
   const kept = expressDecisions.get(tail.streamId);

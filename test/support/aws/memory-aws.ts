@@ -4,6 +4,7 @@ import type { PackingLimits } from '../../../lib/aws/aws-context.ts';
 import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { Table } from '../../../lib/aws/shared/table.ts';
+import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { createMemoryObjects, type MemoryObjects } from '../../simulation/memory-objects.ts';
@@ -28,7 +29,7 @@ export interface AwsLayers {
   readonly objects?: (objects: Objects) => Objects;
   readonly packing?: PackingLimits;
   readonly wakeDeliverer?: () => Promise<void>;
-  readonly autoExpress?: boolean;
+  readonly autoExpress?: AutoExpress;
   readonly throttledMs?: () => number;
 }
 
