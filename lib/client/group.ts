@@ -11,7 +11,7 @@ import {
   type GroupSettings,
   type GroupUpdate,
   parseDescription,
-  type WithCallback,
+  type WithFailureSetting,
   warnOfCallback,
 } from './group-settings.ts';
 import type { Warning } from './options.ts';
@@ -28,7 +28,7 @@ export type GroupOptions = { readonly name: string } & (
 );
 
 /** Settings, or a result of `describe` or `info`. */
-type GroupDeclaration = GroupSettings | WithCallback<GroupSettings> | GroupEntry | GroupDescription;
+type GroupDeclaration = WithFailureSetting<GroupSettings> | GroupEntry | GroupDescription;
 
 type CreatedGroup = GroupEntry & { readonly dead_left_behind?: number };
 
@@ -97,7 +97,7 @@ export interface GroupInfo extends GroupEntry, GroupDescription {
   /** Set for super streams. */
   readonly partitions?: readonly ({ readonly partition: number; readonly stream: string } & Pick<
     GroupInfo,
-    'claimed' | 'oldest' | 'waiting_keys_full'
+    'committed' | 'claimed' | 'oldest' | 'waiting_keys_full'
   >)[];
 }
 
@@ -138,7 +138,7 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
   }
 
   /** Changes only the given settings. */
-  async update(settings: GroupUpdate | WithCallback<GroupUpdate>): Promise<GroupEntry> {
+  async update(settings: WithFailureSetting<GroupUpdate>): Promise<GroupEntry> {
     warnOfCallback(settings, this.#context.warn);
     const entry = await this.#resource.call<GroupEntry>('PATCH', { body: settings });
     this.terms = undefined;

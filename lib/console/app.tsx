@@ -51,7 +51,7 @@ function View({ path: [section = '', name, tab, group] }: { path: readonly strin
     case 'queues':
       return name ? <QueueView name={name} tab={tab} /> : <Overview only="queues" />;
     case 'super-streams':
-      return name ? <SuperStreamView name={name} /> : <SuperStreams />;
+      return name ? <SuperStreamView name={name} tab={tab} /> : <SuperStreams />;
     case 'exchanges':
       return name ? <ExchangeView name={name} /> : <Exchanges />;
     case 'delayed':

@@ -13,6 +13,8 @@ import { duration, plural } from './units.ts';
 
 export interface Vitals {
   readonly dead: number;
+  /** The dead messages hold back their successors. */
+  readonly isHeld?: boolean;
   readonly unfinished: number;
   /** Positive if any worker is present or holds messages. */
   readonly members: number;
@@ -33,15 +35,17 @@ export interface Finding {
   readonly advice?: string;
   /** Handlers have failed, so waiting alone does not resolve it. */
   readonly isFailure?: true;
+  readonly isHold?: true;
 }
 
 /** By {@link severity}. */
-export const STATES = ['healthy', 'waiting', 'stuck'] as const;
+const STATES = ['healthy', 'waiting', 'stuck'] as const;
 
 /** Longer than the default lease, so that a restarting worker raises no alarm. */
 const STUCK_MS = 60_000;
 
 export function diagnose(vitals: Vitals): Finding[] {
+  if (vitals.isHeld) return diagnoseHold(vitals);
   const { dead, unfinished, members, oldestMs, stalledMs = 0, push } = vitals;
   const isUnattended = unfinished > 0 && members === 0 && !push;
   const isLate = unfinished > 0 && oldestMs >= STUCK_MS;
@@ -66,6 +70,17 @@ export function diagnose(vitals: Vitals): Finding[] {
     dead > 0 && { tone: 'warn', text: plural(dead, 'dead message'), isFailure: true },
   ];
   return findings.filter((finding) => finding !== false);
+}
+
+/** A hold explains the backlog and the failed calls. What would also stop a redrive remains. */
+function diagnoseHold({ dead, members, isAtKeyLimit, push }: Vitals): Finding[] {
+  const text = `held by ${plural(dead, 'dead message')}`;
+  const target = push && { state: push.state };
+  return [
+    { tone: 'bad', text, isHold: true },
+    ...(isAtKeyLimit ? [{ tone: 'bad', text: 'other keys wait too' } as const] : []),
+    ...diagnose({ dead: 0, unfinished: dead, members, oldestMs: 0, push: target }),
+  ];
 }
 
 function keyLimitFinding({ isOrdered }: Vitals): Finding {
@@ -117,9 +132,17 @@ export function severity(findings: readonly Finding[]): 0 | 1 | 2 {
   return findings.some(({ tone }) => tone === 'bad') ? 2 : 1;
 }
 
-/** A kind of `waiting`, which is shown as `failing`. Scripts see only the three {@link STATES}. */
-export function isFailing(findings: readonly Finding[]): boolean {
-  return severity(findings) === 1 && findings.some(({ isFailure }) => isFailure);
+/** Refines {@link STATES}: `failing` is a kind of `waiting`, and `held` is as severe as `stuck`. */
+export function stateOf(
+  findings: readonly Finding[],
+): (typeof STATES)[number] | 'failing' | 'held' {
+  if (findings.some(({ isHold }) => isHold)) return 'held';
+  const state = STATES[severity(findings)];
+  return state === 'waiting' && findings.some(({ isFailure }) => isFailure) ? 'failing' : state;
+}
+
+export function isHeld({ settings, dead }: GroupInfo): boolean {
+  return settings['on_failure'] === 'hold' && dead > 0;
 }
 
 export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Finding[] {
@@ -129,6 +152,7 @@ export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Fin
   );
   const progress = diagnose({
     dead,
+    isHeld: isHeld(group),
     unfinished: lag.messages + ready,
     members: members.length + inflight,
     oldestMs: Math.max(now - oldest, lag.ms),

@@ -1,8 +1,38 @@
 /** The console's pure functions. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { paceOf } from '../../lib/console/groups/pace.ts';
 import { troubledNames } from '../../lib/console/health/survey.ts';
-import { indentJson, position, time } from '../../lib/console/shared/format.ts';
+import {
+  indentJson,
+  keyFilter,
+  parseFilter,
+  position,
+  time,
+} from '../../lib/console/shared/format.ts';
+
+test.each(['ada', ' a ', 'a=b', '"a"', 'a\nb', '{'])(
+  'the filter for the key %j selects it',
+  (key) => {
+    expect(parseFilter(keyFilter(key).replaceAll('\n', ''))).toEqual({ key });
+  },
+);
+
+test.each([
+  ['one sample', [0], [900], {}],
+  ['new messages', [0, 200], [900, 800], { rate: 20, leftMs: 80_000 }],
+  ['a growing backlog', [0, 200], [900, 950], { rate: 20 }],
+  ['a late worker', [0, 0, 100], [900, 900, 800], { rate: 10, leftMs: 80_000 }],
+  ['a seek backwards', [900, 0, 100], [0, 900, 800], { rate: 10, leftMs: 80_000 }],
+])('the pace of a group with %s', (_, positions, lags, pace) => {
+  const samples = positions.map((finished, at) => ({
+    seconds: 10 * at,
+    finished,
+    lag: lags[at],
+    acks: finished >= positions[at - 1] ? 1 : null,
+  }));
+  expect(paceOf(samples)).toEqual(pace);
+});
 
 test('indents JSON like JSON.stringify', () => {
   fc.assert(

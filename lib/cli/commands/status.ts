@@ -1,7 +1,8 @@
 /** `varve status`: the health of every group and queue, worst first. */
 import type { Command } from 'commander';
-import type { Client, GroupInfo, KeyLoad, QueueInfo, StreamInfo } from '../../client/connect.ts';
+import type { Client, GroupOptions, KeyLoad, QueueInfo, StreamInfo } from '../../client/connect.ts';
 import { printable } from '../../core/quote.ts';
+import { type LaggingConsumers, laggingConsumers } from '../../health/consumers.ts';
 import {
   diagnoseCache,
   diagnoseClients,
@@ -9,32 +10,51 @@ import {
   diagnoseGroup,
   diagnoseQueue,
   type Finding,
-  isFailing,
   mqttRoleOf,
-  STATES,
-  severity,
+  stateOf,
 } from '../../health/diagnosis.ts';
+import { type DescribedGroup, firstHeld, type HeldMessage, heldText } from '../../health/held.ts';
 import { collect, loadEach, optional } from '../../health/loading.ts';
 import { deadLetterQueues, partitionOwners } from '../../health/topology.ts';
 import { bytes, plural } from '../../health/units.ts';
+import { shellWord } from '../shared/advice.ts';
 import { examples } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { withDeadLetterFlags } from '../shared/dead-letter-flags.ts';
 import { table } from '../shared/format.ts';
+
+const WORST_FIRST = ['held', 'stuck', 'waiting', 'healthy'] as const;
+
+/** The first held message, and the commands that continue the group. */
+interface Hold extends HeldMessage {
+  readonly redrive: string;
+  readonly discard: string;
+}
 
 export function addStatus(program: Command, context: Context): void {
   program
     .command('status')
     .description('show the service, your identity and the health of each group and queue')
     .option('--prefix <text>', 'only streams and queues whose names start with this')
-    .option('--check', 'exit with 1 if anything is stuck')
+    .option('--check', 'exit with 1 if anything is stuck or held')
     .addHelpText('after', examples('status', 'status --prefix orders --check'))
     .action(async ({ check, ...selection }) => {
       const { client, address } = context;
       const identity = await client.service.whoami();
       const service = await optional(client.service.overview());
-      const { totals, work } = await survey(client, selection, diagnoseClients(service));
-      const result = { url: address.url, service, identity, ...totals, work };
+      const { totals, work, consumers } = await survey(
+        context,
+        selection,
+        diagnoseClients(service),
+      );
+      const result = {
+        url: address.url,
+        service,
+        identity,
+        ...totals,
+        work,
+        lagging_consumers: consumers,
+      };
       const about = service ? `Varve ${service.version}, ${service.store} store,` : 'Varve';
       await context.print(
         result,
@@ -52,19 +72,28 @@ export function addStatus(program: Command, context: Context): void {
         );
         await context.write(`${summary}\n${rows.length > 0 ? `\n${table(rows, columns)}\n` : ''}`);
         await context.write(keyTable(work));
+        await context.write(consumerTable(consumers));
         await context.write(work.flatMap(adviceLines).join(''));
+        await context.write(work.map(holdLines).join(''));
       }
-      const stuck = work.filter(({ state }) => state === 'stuck');
-      if (check && stuck.length > 0)
-        throw new Error(`stuck: ${stuck.map(({ name }) => name).join(', ')}`);
+      if (check) requireProgress(work);
     });
+}
+
+function requireProgress(work: readonly { name: string; state: string }[]): void {
+  const problems = ['stuck', 'held'].flatMap((state) => {
+    const names = work.filter((row) => row.state === state).map(({ name }) => name);
+    return names.length > 0 ? `${state}: ${names.join(', ')}` : [];
+  });
+  if (problems.length > 0) throw new Error(problems.join('; '));
 }
 
 function verdict(findings: readonly Finding[]) {
   const advice = findings.flatMap((one) => one.advice ?? []).map(withDeadLetterFlags);
+  const state = stateOf(findings);
   return {
-    state: STATES[severity(findings)],
-    ...(isFailing(findings) && { failing: true }),
+    state: state === 'failing' ? 'waiting' : state,
+    ...(state === 'failing' && { failing: true }),
     problems: findings.map(({ text }) => text),
     ...(advice.length > 0 && { advice }),
   };
@@ -72,6 +101,46 @@ function verdict(findings: readonly Finding[]) {
 
 function adviceLines({ name, advice = [] }: { name: string; advice?: string[] }): string[] {
   return advice.map((text) => `\n${printable(`${name} ${text}`)}\n`);
+}
+
+function holdLines({ name, held }: { name: string; held?: Hold }): string {
+  if (held === undefined) return '';
+  const lines = [
+    `${name} is ${heldText(held)}`,
+    `  Once the handler is fixed:  ${held.redrive}`,
+    `  To skip this message:       ${held.discard}`,
+  ];
+  return `\n${lines.map(printable).join('\n')}\n`;
+}
+
+/** Reaches the same service as this command, and repeats no credentials. */
+function groupCommand(
+  { options, address }: Context,
+  [action, ...flags]: readonly string[],
+  names: readonly string[],
+): string {
+  if (options.url) flags.push('--url', address.url);
+  if (options.sign) flags.push('--sign', options.sign);
+  const needsSeparator = names.some((name) => name.startsWith('-'));
+  const words = needsSeparator ? [...flags, '--', ...names] : [...names, ...flags];
+  return `varve groups ${action} ${words.map(shellWord).join(' ')}`;
+}
+
+function holdOf(context: Context, { source, info }: DescribedGroup, message: HeldMessage): Hold {
+  const redrive = info.partitions ? ['redrive', '--super-stream'] : ['redrive'];
+  const discard = ['discard', '--offsets', `${message.offset}`];
+  return {
+    ...message,
+    redrive: groupCommand(context, redrive, [source, info.name]),
+    discard: groupCommand(context, discard, [message.stream, info.name]),
+  };
+}
+
+function consumerTable({ items, has_more: hasMore }: LaggingConsumers): string {
+  const columns = ['stream', 'consumer=name', 'lag=lag.messages', 'next', 'updated=updated_at'];
+  const list = items.length > 0 ? `\nLagging consumers:\n${table(items, columns)}\n` : '';
+  const note = 'Not all consumers are covered; use --prefix, or "varve consumers list STREAM".';
+  return hasMore ? `${list}\n${note}\n` : list;
 }
 
 /** Keys are quoted, so that none can pass for the absence of a key or for another column. */
@@ -93,7 +162,9 @@ function streamRows(stream: StreamInfo) {
   return findings.length === 0 ? [] : [{ name: stream.name, kind: 'stream', ...verdict(findings) }];
 }
 
-function groupRow(source: string, group: GroupInfo) {
+async function groupRow(context: Context, described: DescribedGroup) {
+  const { source, info: group } = described;
+  const held = await firstHeld(context.client, described);
   const { name, lag, ready, inflight, dead, members } = group;
   const counts = {
     backlog: lag.messages,
@@ -108,6 +179,7 @@ function groupRow(source: string, group: GroupInfo) {
     ...counts,
     ...(group.top_keys && { top_keys: group.top_keys }),
     ...verdict(diagnoseGroup(group, Date.now())),
+    ...(held && { held: holdOf(context, described, held) }),
   };
 }
 
@@ -140,13 +212,41 @@ function damageList() {
   return { readable, damaged };
 }
 
-async function survey(
+async function describeGroups(
   client: Client,
+  streams: readonly StreamInfo[],
+  readable: ReturnType<typeof damageList>['readable'],
+): Promise<DescribedGroup[]> {
+  const owners = await partitionOwners(client);
+  // A stream and a super stream can have the same name.
+  const groups = new Map<string, DescribedGroup>();
+  const add = async (source: string, options: GroupOptions): Promise<boolean> => {
+    const id = JSON.stringify(options);
+    if (groups.has(id)) return true;
+    const group = client.group(options);
+    const info = await readable(group.info(), `${source}/${options.name}`);
+    if (info) groups.set(id, { source, group, info });
+    return info !== undefined;
+  };
+  const pairs = streams.flatMap(({ name: stream, groups: names }) =>
+    names.map((name) => ({ stream, name })),
+  );
+  await loadEach(pairs, undefined, async ({ stream, name }) => {
+    const superStream = owners.get(stream);
+    // A partition can also have a group of its own.
+    const isShared = superStream && (await add(superStream, { superStream, name }));
+    if (!isShared) await add(stream, { stream, name });
+  });
+  return [...groups.values()];
+}
+
+async function survey(
+  context: Context,
   selection: { readonly prefix?: string },
   mqttClients: ReturnType<typeof diagnoseClients>,
 ) {
   const { readable, damaged } = damageList();
-  const owners = await partitionOwners(client);
+  const { client } = context;
   const streams = await loadEach(await collect(client.streams(selection)), undefined, ({ name }) =>
     readable(client.stream(name).describe(), name, 'stream'),
   );
@@ -155,26 +255,11 @@ async function survey(
   const queues = await loadEach(selected, undefined, ({ name }) =>
     readable(client.queue(name).describe(), name, 'queue'),
   );
-  const groups = new Map<string, { source: string; info: GroupInfo }>();
-  const pairs = streams.flatMap(({ name: stream, groups: names }) =>
-    names.map((name) => ({ stream, name })),
-  );
-  await loadEach(pairs, undefined, async ({ stream, name }) => {
-    const superStream = owners.get(stream);
-    if (superStream && groups.has(JSON.stringify([superStream, name]))) return;
-    // A partition can also have a group of its own.
-    const shared =
-      superStream &&
-      (await readable(client.group({ superStream, name }).info(), `${superStream}/${name}`));
-    const info =
-      shared || (await readable(client.group({ stream, name }).info(), `${stream}/${name}`));
-    const source = shared ? superStream : stream;
-    if (info) groups.set(JSON.stringify([source, name]), { source, info });
-  });
+  const groups = await describeGroups(client, streams, readable);
   const parked = await deadLetterQueues(
     client,
     all,
-    [...groups.values()].map(({ info }) => info),
+    groups.map(({ info }) => info),
   );
   const work = [
     ...damaged.values(),
@@ -182,10 +267,11 @@ async function survey(
       .filter(({ name }) => name.startsWith(selection.prefix ?? ''))
       .map(({ name, findings }) => ({ name, kind: 'MQTT client', ...verdict(findings) })),
     ...streams.flatMap(streamRows),
-    ...[...groups.values()].map(({ source, info }) => groupRow(source, info)),
+    ...(await loadEach(groups, undefined, (group) => groupRow(context, group))),
     ...queues.map((queue) => queueRow(queue, parked.has(queue.name))),
   ].sort(
-    (a, b) => STATES.indexOf(b.state) - STATES.indexOf(a.state) || a.name.localeCompare(b.name),
+    (a, b) =>
+      WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state) || a.name.localeCompare(b.name),
   );
   const sum = (field: 'messages' | 'bytes') =>
     streams.reduce((total, one) => total + one[field], 0);
@@ -195,5 +281,5 @@ async function survey(
     bytes: sum('bytes'),
     queues: queues.length,
   };
-  return { totals, work };
+  return { totals, work, consumers: await laggingConsumers(client, streams) };
 }

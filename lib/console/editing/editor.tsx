@@ -139,10 +139,9 @@ export function Delete({
   );
 }
 
-/** Adds the counts and warnings of the response. */
+/** Adds the counts of the response. */
 export function confirmation(summary: string, response: unknown): string {
-  const { backlog, dead_left_behind: dead, warnings = [] } = Object(response);
+  const { backlog, dead_left_behind: dead } = Object(response);
   const notes = [summary, backlog && backlogNote(backlog), dead && leftBehindNote(dead)];
-  const warned = warnings.map(({ message }: { message: string }) => ` Warning: ${message}.`);
-  return `${notes.filter(Boolean).join('; ')}.${warned.join('')}`;
+  return `${notes.filter(Boolean).join('; ')}.`;
 }

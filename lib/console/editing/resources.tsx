@@ -68,7 +68,7 @@ export function groupOf([kind, source]: Parent, name: string): Group {
 }
 
 const GROUP_PATH = 'streams/{stream}/groups/{group}';
-const GROUP_MAIN = ['start', 'ordering', 'max_attempts', 'lease'];
+const GROUP_MAIN = ['start', 'ordering', 'on_failure', 'max_attempts', 'lease'];
 
 export function CreateGroup({ parent }: { parent: Parent }): VNode {
   return (

@@ -1,24 +1,30 @@
 /** A group's unfinished messages, and the failure history of one. */
 
 import type { VNode } from 'preact';
-import type { Delivery, Group } from '../../client/connect.ts';
+import { useState } from 'preact/hooks';
+import type { Delivery, Group, GroupInfo } from '../../client/connect.ts';
+import { type DescribedGroup, type HeldMessage, keyAt, streamOf } from '../../health/held.ts';
+import { loadEach } from '../../health/loading.ts';
 import { plural } from '../../health/units.ts';
 import { time } from '../shared/format.ts';
 import { Action } from '../shared/forms.tsx';
+import { KeyLink } from '../shared/key-link.tsx';
 import { Await, Card, Table, Tabs } from '../shared/layout.tsx';
 import { currentQuery, withQuery } from '../shared/location.ts';
 import { Failures, StoredMessage } from '../shared/message.tsx';
 import { Pager, usePage } from '../shared/paging.tsx';
+import { usePoll } from '../shared/polling.ts';
+import { client } from '../shared/session.ts';
 import { ErrorTypes } from './error-types.tsx';
 
 const TITLES = {
   dead: 'Dead',
   ready: 'Retrying',
   inflight: 'In flight',
-  deferred: 'Waiting for key',
+  deferred: 'Blocked',
 };
 
-function idOf({ partition, offset }: Delivery): string {
+export function idOf({ partition, offset }: Delivery | HeldMessage): string {
   return partition === undefined ? `${offset}` : `${partition}-${offset}`;
 }
 
@@ -29,16 +35,31 @@ function summaryOf({ reason, error }: Delivery): string {
   );
 }
 
-export function Deliveries({
-  group,
-  streamOf,
-}: {
-  group: Group;
-  streamOf: (delivery: Delivery) => string;
-}): VNode {
+/** Each key takes a request, so they are loaded only when the list changes. */
+function useKeyLinks(
+  described: DescribedGroup,
+  deliveries: readonly Delivery[],
+): (delivery: Delivery) => VNode {
+  const load = async (one: Delivery) =>
+    [idOf(one), await keyAt(client, streamOf(described, one), one.offset)] as const;
+  const { data } = usePoll((signal) => loadEach(deliveries, signal, load), deliveries.map(idOf), 0);
+  const keys = new Map(data);
+  return (one) => <KeyLink stream={streamOf(described, one)} value={keys.get(idOf(one))} />;
+}
+
+/** The first list that has messages. */
+function initialStatus({ dead, ready }: GroupInfo): Delivery['status'] {
+  if (dead > 0) return 'dead';
+  return ready > 0 ? 'ready' : 'inflight';
+}
+
+export function Deliveries(described: DescribedGroup): VNode {
+  const { group, info } = described;
   const { status: requested = '', at } = currentQuery();
-  const status = Object.hasOwn(TITLES, requested) ? (requested as Delivery['status']) : 'dead';
+  const [initial] = useState(initialStatus(info));
+  const status = Object.hasOwn(TITLES, requested) ? (requested as Delivery['status']) : initial;
   const page = usePage((options) => group.deliveries({ ...options, status }), idOf);
+  const keyLink = useKeyLinks(described, (status === 'dead' && page.data?.items) || []);
   const selected = page.data?.items.find((one) => idOf(one) === at);
   const link = (to: string) => withQuery({ status: to, after: '', at: '' });
   return (
@@ -70,9 +91,10 @@ export function Deliveries({
                   columns={[
                     [
                       'Offset',
-                      (one) => <a href={withQuery({ at: idOf(one) })}>{idOf(one)}</a>,
+                      (one) => <a href={withQuery({ status, at: idOf(one) })}>{idOf(one)}</a>,
                       'number',
                     ],
+                    ...(status === 'dead' ? [['Key', keyLink, 'nowrap'] as const] : []),
                     ['Attempt', ({ attempt }) => attempt, 'number'],
                     ['Error', summaryOf, 'preview'],
                     status === 'dead'
@@ -86,7 +108,12 @@ export function Deliveries({
           </Await>
         </Card>
         {selected && (
-          <Failure key={at} group={group} delivery={selected} stream={streamOf(selected)} />
+          <Failure
+            key={at}
+            group={group}
+            delivery={selected}
+            stream={streamOf(described, selected)}
+          />
         )}
       </div>
     </>

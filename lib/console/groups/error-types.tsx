@@ -38,10 +38,14 @@ export function ErrorTypes({ shown, load, redrive }: Source): VNode {
               id={({ error_type }) => error_type}
               empty="No errors."
               columns={[
-                ['Type', ({ error_type }) => error_type.replace(/(?<=^.{60}).+/su, '…')],
+                [
+                  'Type',
+                  ({ error_type }) => error_type.replace(/(?<=^.{60}).+/su, '…'),
+                  'unbroken',
+                ],
                 ['Count', (one) => count(one.count), 'number'],
                 ['Example', (one) => exampleText(one) ?? '–', 'preview'],
-                ['Action', action],
+                ['Action', action, 'unbroken'],
               ]}
             />
             {has_more && <p class="muted">Further dead messages are not in these counts.</p>}

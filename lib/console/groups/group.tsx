@@ -2,6 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { Group, GroupInfo } from '../../client/connect.ts';
+import { isHeld, severity } from '../../health/diagnosis.ts';
 import { count, plural } from '../../health/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { CreateGroup, EditGroup, groupOf, type Parent } from '../editing/resources.tsx';
@@ -13,6 +14,7 @@ import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
 import type { GroupStatus } from '../streams/stream-status.ts';
 import { Deliveries } from './deliveries.tsx';
+import { observeProgress, Progress } from './progress.tsx';
 import { PushCard } from './push.tsx';
 import { TopKeys } from './top-keys.tsx';
 
@@ -42,50 +44,62 @@ export function GroupTable({
   );
 }
 
+/** The stuck and held groups, for a view without the table. */
+export function StoppedGroups({
+  parent,
+  groups,
+}: {
+  parent: Parent;
+  groups: readonly GroupStatus[];
+}): VNode {
+  const stopped = groups.filter(({ findings }) => severity(findings) === 2);
+  return (
+    <>
+      {stopped.map(({ name, findings }) => (
+        <p key={name} class="row">
+          <a href={href([...parent, 'groups', name])}>Group {name}</a>
+          <Findings findings={findings} />
+        </p>
+      ))}
+    </>
+  );
+}
+
 export function GroupView({ parent, name }: { parent: Parent; name: string }): VNode {
-  const [, source] = parent;
+  const [kind, source] = parent;
   const group = groupOf(parent, name);
-  const loaded = usePoll(() => group.info());
+  const loaded = usePoll(async () => observeProgress(source, await group.info()));
   return (
     <>
       <Heading
         title={name}
         kind={
           <>
-            Group of <a href={href(parent)}>{source}</a>
+            Group of {kind === 'super-streams' && 'the super stream '}
+            <a href={href(parent)}>{source}</a>
           </>
         }
       >
         {loaded.data && <Actions group={group} info={loaded.data} />}
-        {loaded.data && (
-          <Delete name={name} resource={group} next={href(parent)}>
-            This permanently deletes the group’s position and failures. The messages stay in the
-            stream.
-          </Delete>
-        )}
       </Heading>
       <Await value={loaded}>
         {(info) => (
           <>
+            <Progress source={source} group={group} info={info} />
             <Fields
               style="stats"
               values={{
                 Lag: count(info.lag.messages),
                 'In flight': count(info.inflight),
                 Retrying: count(info.ready),
-                'Waiting for key': count(info.deferred),
+                Blocked: count(info.deferred),
                 Dead: count(info.dead),
                 Dropped: count(info.dropped),
               }}
             />
             {info.top_keys && <TopKeys keys={info.top_keys} />}
-            <PushCard push={group.push} isSet={info.push !== undefined} />
-            <Deliveries
-              group={group}
-              streamOf={({ partition }) =>
-                info.partitions?.find((one) => one.partition === partition)?.stream ?? source
-              }
-            />
+            <Deliveries source={source} group={group} info={info} />
+            <PushCard push={group.push} isSet={info.push !== undefined} isHeld={isHeld(info)} />
             <div class="columns">
               <Card title="Members">
                 <Table
@@ -108,6 +122,12 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
               </Card>
               <Card title="Settings" tools={<EditGroup group={group} settings={info.settings} />}>
                 <Fields values={info.settings} />
+                <div class="row">
+                  <Delete name={name} resource={group} next={href(parent)}>
+                    This permanently deletes the group’s position and failures. The messages stay in
+                    the stream.
+                  </Delete>
+                </div>
               </Card>
             </div>
           </>

@@ -16,7 +16,15 @@ const TONES = { idle: 'good', running: 'good', paused: 'warn', unavailable: 'bad
 const EDITOR = { title: 'Push target', main: ['url', 'function', 'concurrency', 'timeout'] };
 const PATH = 'queues/{queue}/push';
 
-export function PushCard({ push, isSet }: { push: Push; isSet: boolean }): VNode {
+export function PushCard({
+  push,
+  isSet,
+  isHeld = false,
+}: {
+  push: Push;
+  isSet: boolean;
+  isHeld?: boolean;
+}): VNode {
   const loaded = usePoll<PushInfo | null>(async () => (isSet ? push.describe() : null), [isSet]);
   const [secret, setSecret] = useState<string>();
   const saved = ({ secrets, backlog }: PushInfo) => {
@@ -26,6 +34,7 @@ export function PushCard({ push, isSet }: { push: Push; isSet: boolean }): VNode
   const tools =
     loaded.data !== undefined && loaded.data !== null ? (
       <>
+        <State info={loaded.data} isHeld={isHeld} />
         <Controls push={push} info={loaded.data} />
         <Editor
           {...EDITOR}
@@ -88,6 +97,14 @@ function fieldsOf({
   };
 }
 
+function State({ info: { status }, isHeld }: { info: PushInfo; isHeld: boolean }): VNode {
+  const tone = TONES[status.state];
+  if (tone === 'good' && isHeld) return <Badge tone="bad">held</Badge>;
+  if (tone === 'good' && status.failing_since !== undefined)
+    return <Badge tone="warn">failing</Badge>;
+  return <Badge tone={tone}>{status.state}</Badge>;
+}
+
 function Controls({ push, info: { status } }: { push: Push; info: PushInfo }): VNode {
   const { state } = status;
   const resume = async (text: string) => {
@@ -96,11 +113,6 @@ function Controls({ push, info: { status } }: { push: Push; info: PushInfo }): V
   };
   return (
     <>
-      {TONES[state] === 'good' && status.failing_since !== undefined ? (
-        <Badge tone="warn">failing</Badge>
-      ) : (
-        <Badge tone={TONES[state]}>{state}</Badge>
-      )}
       {state === 'unavailable' && (
         <Action label="Retry now" title="Call the target now?" run={() => resume('Retrying.')}>
           <p>This ends the backoff. If the target is still unavailable, a new one begins.</p>

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
-import { diagnoseClients, isFailing, STATES, severity } from '../../health/diagnosis.ts';
+import { diagnoseClients, severity, stateOf } from '../../health/diagnosis.ts';
 import { Create } from '../editing/resources.tsx';
 import { Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
@@ -110,6 +110,14 @@ function DroppedPublishes(): VNode | null {
   );
 }
 
+function labelledLink({ name, link, label }: Pick<Row, 'name' | 'link' | 'label'>): VNode {
+  return (
+    <>
+      <a href={link}>{name}</a> {label && <Badge>{label}</Badge>}
+    </>
+  );
+}
+
 function Attention({ rows, isComplete }: { rows: readonly Row[]; isComplete: boolean }): VNode {
   const problems = rows
     .flatMap((row) => row.problems)
@@ -129,7 +137,7 @@ function Attention({ rows, isComplete }: { rows: readonly Row[]; isComplete: boo
         rows={problems}
         id={({ link }) => link}
         columns={[
-          ['Where', ({ name, link }) => <a href={link}>{name}</a>],
+          ['Where', labelledLink],
           [
             'Problem',
             ({ findings }) => (
@@ -158,21 +166,12 @@ function Resources({ kind, rows, totals, next }: Section): VNode {
         rows={rows.toSorted((a, b) => rank(b) - rank(a))}
         id={({ link }) => link}
         columns={[
-          [
-            'Name',
-            ({ name, link, label }) => (
-              <>
-                <a href={link}>{name}</a> {label && <Badge>{label}</Badge>}
-              </>
-            ),
-          ],
+          ['Name', labelledLink],
           [
             'Status',
             (row) => (
               <Badge tone={TONES[rank(row)]}>
-                {isFailing(row.problems.flatMap(({ findings }) => findings))
-                  ? 'failing'
-                  : STATES[rank(row)]}
+                {stateOf(row.problems.flatMap(({ findings }) => findings))}
               </Badge>
             ),
           ],

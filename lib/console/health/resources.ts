@@ -21,6 +21,7 @@ import type { Kind } from './survey.ts';
 interface Problem {
   readonly name: string;
   readonly link: string;
+  readonly label?: string;
   readonly findings: readonly Finding[];
 }
 
@@ -110,6 +111,7 @@ function problemsOf(parent: readonly [string, string], groups: readonly GroupSta
     .map(({ name, findings }) => ({
       name: `${parent[1]} / ${name}`,
       link: href([...parent, 'groups', name]),
+      ...(parent[0] === 'super-streams' && { label: 'super stream' }),
       findings,
     }));
 }

@@ -15,6 +15,7 @@ export function troubledNames(kind: Kind, metrics: string): string[] {
     const gauge = (name: string) => Number(lines.find((line) => line[1] === name)?.[4] ?? 0);
     const findings = diagnose({
       dead: gauge('dead') + gauge('dead_lettering'),
+      isHeld: gauge('held') > 0,
       unfinished: gauge('lag_messages') + gauge('ready') + gauge('unacknowledged'),
       members: gauge('members') + gauge('inflight') + gauge('unacknowledged'),
       oldestMs: gauge('oldest_seconds') * 1_000,

@@ -8,7 +8,7 @@ import { PushCard } from '../groups/push.tsx';
 import { TopKeys } from '../groups/top-keys.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
-import { DestinationActions } from '../shared/destination-actions.tsx';
+import { PublishTo, Removal } from '../shared/destination-actions.tsx';
 import { Action, Input } from '../shared/forms.tsx';
 import { Await, Fields, Heading, Tabs } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
@@ -36,7 +36,7 @@ export function QueueView({
             {loaded.data.info.ready > 0 && loaded.data.info.type !== 'mqtt' && (
               <Redrive name={name} />
             )}
-            <DestinationActions kind="queue" name={name} type={loaded.data.info.type} />
+            <PublishTo kind="queue" name={name} type={loaded.data.info.type} />
           </>
         )}
       </Heading>
@@ -74,6 +74,7 @@ export function QueueView({
                 <EffectiveSettings settings={info.effective_settings}>
                   <Edit kind="queue" name={name} settings={info.settings} />
                 </EffectiveSettings>
+                <Removal kind="queue" name={name} messages={info.ready} />
               </>
             )}
           </>

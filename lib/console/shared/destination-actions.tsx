@@ -5,11 +5,12 @@ import { plural } from '../../health/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { time } from './format.ts';
 import { Action, Input } from './forms.tsx';
+import { Card } from './layout.tsx';
 import { href } from './location.ts';
 import { Publish } from './publish.tsx';
 import { client } from './session.ts';
 
-export function DestinationActions({
+export function PublishTo({
   kind,
   name,
   type,
@@ -18,42 +19,61 @@ export function DestinationActions({
   type?: string;
   kind: 'stream' | 'queue';
   name: string;
+}): VNode | null {
+  if (type === 'mqtt') return null;
+  const destination = client[kind](name);
+  return (
+    <Publish
+      send={async (message) => {
+        const {
+          start,
+          held: [delayed],
+        } = await destination.publish(message);
+        if (delayed) return `Delayed until ${time(delayed.due)}.`;
+        return start === null ? 'Skipped as a duplicate.' : `Stored at offset ${start}.`;
+      }}
+    >
+      {type === 'priority' && <Input label="Priority" name="priority" placeholder="0" />}
+    </Publish>
+  );
+}
+
+/** `messages` is the number that a purge would drop. */
+export function Removal({
+  kind,
+  name,
+  messages,
+}: {
+  kind: 'stream' | 'queue';
+  name: string;
+  messages: number;
 }): VNode {
   const destination = client[kind](name);
   return (
-    <>
-      {type !== 'mqtt' && (
-        <Publish
-          send={async (message) => {
-            const {
-              start,
-              held: [delayed],
-            } = await destination.publish(message);
-            if (delayed) return `Delayed until ${time(delayed.due)}.`;
-            return start === null ? 'Skipped as a duplicate.' : `Stored at offset ${start}.`;
-          }}
+    <Card title="Remove data">
+      <div class="row">
+        <Action
+          label="Purge"
+          tone="danger"
+          title={`Purge ${name}?`}
+          run={async () => `Purged ${plural((await destination.purge()).purged, 'message')}.`}
         >
-          {type === 'priority' && <Input label="Priority" name="priority" placeholder="0" />}
-        </Publish>
-      )}
-      <Action
-        label="Purge"
-        tone="danger"
-        title={`Purge ${name}?`}
-        run={async () => `Purged ${plural((await destination.purge()).purged, 'message')}.`}
-      >
-        <p>
-          This permanently drops{' '}
-          {kind === 'queue' ? 'its waiting messages' : 'all of its messages, read or not'}.
-        </p>
-        <p>
-          Idempotency keys remain until their window ends. To publish a purged message again, change
-          its key.
-        </p>
-      </Action>
-      <Delete name={name} resource={destination} next={href([])}>
-        This permanently deletes the {kind}, its messages and the progress of its readers.
-      </Delete>
-    </>
+          <p>
+            This permanently drops{' '}
+            {kind === 'queue'
+              ? plural(messages, 'waiting message')
+              : `${plural(messages, 'message')}, read or not`}
+            , and any that arrive before you confirm.
+          </p>
+          <p>
+            Idempotency keys remain until their window ends. To publish a purged message again,
+            change its key.
+          </p>
+        </Action>
+        <Delete name={name} resource={destination} next={href([])}>
+          This permanently deletes the {kind}, its messages and the progress of its readers.
+        </Delete>
+      </div>
+    </Card>
   );
 }

@@ -1,4 +1,5 @@
 /** Converts between values and the text that the console shows and accepts. */
+import type { Filter } from '../../client/connect.ts';
 
 /** Keeps the output of deeply nested JSON linear in size. */
 const INDENT_MAX = 16;
@@ -22,6 +23,20 @@ export function position(input: string): number | string {
   if (!/^\d{4}-\d\d-\d\d/.test(text)) return text;
   const date = new Date(text.length === 10 ? `${text}T00:00` : text.replace(' ', 'T'));
   return `ts:${date.toJSON() ?? text}`;
+}
+
+/** The filter for one key. A key that a text input would alter is written as a JSON string. */
+export function keyFilter(key: string): string {
+  return `key=${/^[\s"]|\s$|\p{Cc}/u.test(key) ? JSON.stringify(key) : key}`;
+}
+
+/** A header that is named `key` takes the JSON form. */
+export function parseFilter(text: string): { filter?: Filter | undefined; key?: string } {
+  if (/^\s*[[{]/.test(text)) return { filter: parseJson('The filter', text) };
+  const [, name, value = ''] = /^([^=]+)=(.*)$/s.exec(text)?.map((part) => part.trim()) ?? [];
+  if (name === undefined) return { filter: text.trim() || undefined };
+  if (name !== 'key') return { filter: { [name]: value } };
+  return { key: /^".*"$/s.test(value) ? parseJson('The key', value) : value };
 }
 
 export function parseJson<Value>(field: string, text: string): Value {

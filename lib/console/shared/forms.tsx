@@ -146,6 +146,15 @@ export function Action(props: ActionProps): VNode {
   );
 }
 
+/** Appends the warnings that arrive during an action to its confirmation. */
+async function withWarnings(run: () => Promise<string>): Promise<string> {
+  const warnings = new Set<string>();
+  const add = (event: Event) => warnings.add(`Warning: ${(event as CustomEvent<string>).detail}.`);
+  events.addEventListener('warning', add);
+  const confirmation = await run().finally(() => events.removeEventListener('warning', add));
+  return [confirmation, ...warnings].join(' ');
+}
+
 function Dialog({
   label,
   title,
@@ -158,7 +167,7 @@ function Dialog({
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const close = () => dialog.current?.close();
   const submit = async (values: Values) => {
-    const detail = await run(values);
+    const detail = await withWarnings(() => run(values));
     close();
     events.dispatchEvent(new CustomEvent('done', { detail }));
     refresh();

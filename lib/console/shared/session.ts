@@ -10,7 +10,7 @@ export const credentials: Credentials | null = JSON.parse(
   sessionStorage.getItem(STORAGE_KEY) ?? 'null',
 );
 
-/** Emits `unauthenticated` after a 401, `done` after an action, and `change` to make every view reload. */
+/** Emits `unauthenticated` after a 401, `warning`, `done` after an action, and `change` to make every view reload. */
 export const events = new EventTarget();
 
 export const client = connect({
@@ -18,6 +18,7 @@ export const client = connect({
   ...credentials,
   // Errors show immediately, and the next poll is the retry.
   retry: { attempts: 1 },
+  onWarning: (detail) => events.dispatchEvent(new CustomEvent('warning', { detail })),
   async fetch(input, init) {
     // Messages must not outlive a purge or a sign-out in the browser's cache.
     const response = await fetch(input, { ...init, cache: 'no-store' });

@@ -1,10 +1,11 @@
 /** A stream's messages: the live tail, or a page from a position. */
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Filter, Message, StreamInfo } from '../../client/connect.ts';
+import type { Message, StreamInfo } from '../../client/connect.ts';
 import { count } from '../../health/units.ts';
-import { parseJson, position, time } from '../shared/format.ts';
+import { parseFilter, position, time } from '../shared/format.ts';
 import { Form, Input } from '../shared/forms.tsx';
+import { KeyLink } from '../shared/key-link.tsx';
 import { Await, Badge, Card, Problem, Table } from '../shared/layout.tsx';
 import { currentQuery, navigate, withQuery } from '../shared/location.ts';
 import { bodyText, contains, StoredMessage } from '../shared/message.tsx';
@@ -21,24 +22,29 @@ const RENDER_EVERY_MS = 250;
 
 export function Messages({ info }: { info: StreamInfo }): VNode {
   const { from, filter = '', text = '', at } = currentQuery();
+  // On a phone, the form would push the messages off the screen.
+  const [isWide] = useState(() => matchMedia('(min-width: 601px)').matches);
   return (
     <>
-      <Form style="row" submit={(values) => navigate(withQuery({ ...values, at: '' }))}>
-        <Input
-          label="Jump to offset or time"
-          name="from"
-          initial={from}
-          placeholder="120, first, 15m or 2026-01-31 09:00"
-        />
-        <Input
-          label="Filter"
-          name="filter"
-          initial={filter}
-          placeholder="key=value, header=value, filter values or JSON"
-        />
-        <Input label="Text in key, headers or body" name="text" initial={text} />
-        <button type="submit">Apply</button>
-      </Form>
+      <details open={isWide || Boolean(from || filter || text)}>
+        <summary>Find messages</summary>
+        <Form style="row" submit={(values) => navigate(withQuery({ ...values, at: '' }))}>
+          <Input
+            label="Jump to offset or time"
+            name="from"
+            initial={from}
+            placeholder="120, first, 15m or 2026-01-31 09:00"
+          />
+          <Input
+            label="Filter"
+            name="filter"
+            initial={filter}
+            placeholder="key=value, header=value, filter values or JSON"
+          />
+          <Input label="Text in key, headers or body" name="text" initial={text} />
+          <button type="submit">Apply</button>
+        </Form>
+      </details>
       <div class="split">
         {from || text ? (
           <History info={info} from={from || `-${FILTER_WINDOW}`} filter={filter} text={text} />
@@ -53,16 +59,6 @@ export function Messages({ info }: { info: StreamInfo }): VNode {
       </div>
     </>
   );
-}
-
-/** A header that is named `key` takes the JSON form. */
-function parseFilter(text: string): { filter?: Filter | undefined; key?: string } {
-  if (/^\s*[[{]/.test(text)) return { filter: parseJson('The filter', text) };
-  const [, name, value = ''] = /^([^=]+)=(.*)$/.exec(text) ?? [];
-  if (name === undefined) return { filter: text.trim() || undefined };
-  return name.trim() === 'key'
-    ? { key: value.trim() }
-    : { filter: { [name.trim()]: value.trim() } };
 }
 
 /** Disconnects while inactive, and starts again from the latest messages. */
@@ -121,14 +117,17 @@ function Tail({ info, filter }: { info: StreamInfo; filter: string }): VNode {
       }
     >
       <Problem error={error} />
+      {filter && info.messages > FILTER_WINDOW && (
+        <p class="notice plain">
+          This covers the last {count(FILTER_WINDOW)} of {count(info.messages)} messages.{' '}
+          <a href={withQuery({ from: 'first' })}>Search from the first</a>
+        </p>
+      )}
       <MessageTable
+        stream={info.name}
         messages={data.filter(({ offset }) => offset >= info.first)}
         onSelect={() => setPaused(true)}
-        empty={
-          filter
-            ? `Waiting for a match, from the last ${count(FILTER_WINDOW)} messages on. ${FILTER_NOTE}`
-            : 'Waiting for messages.'
-        }
+        empty={filter ? `Waiting for a match. ${FILTER_NOTE}` : 'Waiting for messages.'}
       />
       <div class="row end">
         {!filter && <Older first={info.first} before={data.at(-1)?.offset} />}
@@ -192,6 +191,7 @@ function History(selection: Selection): VNode {
               <p class="notice warn">Messages that are no longer stored: {count(missing)}.</p>
             )}
             <MessageTable
+              stream={info.name}
               messages={messages}
               empty={`No messages match from this position. ${filter && !text ? FILTER_NOTE : ''}`}
             />
@@ -230,11 +230,19 @@ function Older({ first, before = 0 }: { first: number; before: number | undefine
   ) : null;
 }
 
+const HEADERS_COLUMN = [
+  'Headers',
+  ({ headersText }: Message) => <code>{headersText.slice(1, -1).slice(0, 200)}</code>,
+  'nowrap',
+] as const;
+
 export function MessageTable({
+  stream,
   messages,
   empty,
   onSelect,
 }: {
+  stream?: string;
   messages: readonly Message[];
   empty: string;
   onSelect?: () => void;
@@ -256,7 +264,8 @@ export function MessageTable({
           'number',
         ],
         ['Time', ({ timestamp }) => time(timestamp), 'nowrap'],
-        ['Key', ({ key }) => key?.slice(0, 200) ?? '–', 'nowrap'],
+        ['Key', ({ key }) => <KeyLink stream={stream} value={key} />, 'nowrap'],
+        ...(messages.some(({ headersText }) => headersText !== '{}') ? [HEADERS_COLUMN] : []),
         ['Body', (message) => <code>{bodyText(message, 300)}</code>, 'preview'],
       ]}
     />

@@ -3,6 +3,7 @@ import type { ConsumerInfo, GroupInfo, StreamInfo } from '../../client/connect.t
 import { diagnoseGroup, type Finding } from '../../health/diagnosis.ts';
 import { loadEach, optional } from '../../health/loading.ts';
 import { digest, extended, record, type Sample, stalledMs } from '../health/history.ts';
+import { cached } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 
 export const READERS_MAX = 100;
@@ -18,7 +19,7 @@ export interface StreamStatus {
 }
 
 /** Unlike the committed offset, this advances while one slow message stays in flight. */
-function finishedBy(group: GroupInfo): number {
+export function finishedBy(group: GroupInfo): number {
   const delivered = (group.partitions ?? [group]).reduce(
     (sum, { claimed = 0 }) => sum + claimed,
     0,
@@ -26,19 +27,21 @@ function finishedBy(group: GroupInfo): number {
   return delivered - group.inflight - group.ready - group.deferred;
 }
 
+export function seriesOf(source: string, { name, partitions }: GroupInfo): string {
+  return JSON.stringify([source, name, partitions?.length]);
+}
+
+export function withFindings(source: string, group: GroupInfo): GroupStatus {
+  const stalled = stalledMs(seriesOf(source, group), finishedBy(group), group.lag.messages);
+  return { ...group, findings: diagnoseGroup(group, Date.now(), stalled) };
+}
+
 function observe(
-  { id, published, size }: { id: string; published: number; size: number | null },
+  { id, source, published, size }: { id: string; source: string; published: number; size: number },
   infos: readonly GroupInfo[],
   consumers: readonly ConsumerInfo[] = [],
 ): Pick<StreamStatus, 'groups' | 'samples'> {
-  const groups = infos.map((group) => ({
-    ...group,
-    findings: diagnoseGroup(
-      group,
-      Date.now(),
-      stalledMs(`${id} ${group.name}`, finishedBy(group), group.lag.messages),
-    ),
-  }));
+  const groups = infos.map((group) => withFindings(source, group));
   const readers = [...groups, ...consumers];
   const samples = record(id, {
     published,
@@ -60,8 +63,8 @@ export async function loadStream(stream: string, signal: AbortSignal): Promise<S
   );
   signal.throwIfAborted();
   const consumers = await Array.fromAsync(client.stream(stream).consumers({ limit: READERS_MAX }));
-  const source = { id: info.stream_id, published: info.next, size: info.bytes };
-  return { info, consumers, ...observe(source, groups, consumers) };
+  const counts = { id: info.stream_id, source: stream, published: info.next, size: info.bytes };
+  return { info, consumers, ...observe(counts, groups, consumers) };
 }
 
 export async function loadSuperStream(superStream: string, signal: AbortSignal) {
@@ -72,7 +75,19 @@ export async function loadSuperStream(superStream: string, signal: AbortSignal) 
     optional(client.group({ superStream, name }).info()),
   );
   const published = info.partitions.reduce((sum, { next }) => sum + next, 0);
-  return { info, ...observe({ id: info.super_stream_id, published, size: null }, groups) };
+  // This takes a request for each partition.
+  const partitions = await cached(`sizes ${info.super_stream_id}`, () =>
+    loadEach(info.partitions, undefined, ({ stream }) =>
+      optional(client.stream(stream).describe()),
+    ),
+  );
+  const sizes = new Map(partitions.map(({ name, bytes }) => [name, bytes]));
+  const size = partitions.reduce((sum, { bytes }) => sum + bytes, 0);
+  return {
+    info,
+    sizes,
+    ...observe({ id: info.super_stream_id, source: superStream, published, size }, groups),
+  };
 }
 
 /** A stream is its own history: the offset at the start of each past minute gives the publish rate. */

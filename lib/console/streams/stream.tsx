@@ -4,10 +4,10 @@ import type { VNode } from 'preact';
 import { diagnoseCache } from '../../health/diagnosis.ts';
 import { bytes, count } from '../../health/units.ts';
 import { Edit } from '../editing/resources.tsx';
-import { GroupTable } from '../groups/group.tsx';
+import { GroupTable, StoppedGroups } from '../groups/group.tsx';
 import { Advice } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
-import { DestinationActions } from '../shared/destination-actions.tsx';
+import { PublishTo, Removal } from '../shared/destination-actions.tsx';
 import { time } from '../shared/format.ts';
 import { Await, Card, Fields, Heading, Table, Tabs } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
@@ -29,7 +29,7 @@ export function StreamView({
   return (
     <>
       <Heading kind="Stream" title={name}>
-        {loaded.data && <DestinationActions kind="stream" name={name} />}
+        {loaded.data && <PublishTo kind="stream" name={name} />}
       </Heading>
       <Await value={loaded}>
         {(status) => {
@@ -37,6 +37,9 @@ export function StreamView({
           return (
             <>
               <Advice findings={diagnoseCache(info)} />
+              {tab !== 'readers' && (
+                <StoppedGroups parent={['streams', name]} groups={status.groups} />
+              )}
               <Fields
                 style="stats"
                 values={{
@@ -61,9 +64,12 @@ export function StreamView({
               {tab === 'readers' && <Readers {...status} />}
               {tab === 'storage' && <Segments {...status} />}
               {tab === 'settings' && (
-                <EffectiveSettings settings={info.effective_settings}>
-                  <Edit kind="stream" name={name} settings={info.settings} />
-                </EffectiveSettings>
+                <>
+                  <EffectiveSettings settings={info.effective_settings}>
+                    <Edit kind="stream" name={name} settings={info.settings} />
+                  </EffectiveSettings>
+                  <Removal kind="stream" name={name} messages={info.messages} />
+                </>
               )}
             </>
           );

@@ -1,17 +1,21 @@
 /** Super streams, their partitions and their groups. */
 
 import type { VNode } from 'preact';
-import { count } from '../../health/units.ts';
+import type { SuperStream } from '../../client/connect.ts';
+import { bytes, count } from '../../health/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { Create } from '../editing/resources.tsx';
-import { GroupTable } from '../groups/group.tsx';
+import { GroupTable, StoppedGroups } from '../groups/group.tsx';
 import { time } from '../shared/format.ts';
-import { Await, Card, Heading, Table } from '../shared/layout.tsx';
-import { href } from '../shared/location.ts';
+import { Await, Card, Fields, Heading, Table, Tabs } from '../shared/layout.tsx';
+import { currentQuery, href, navigate, withQuery } from '../shared/location.ts';
 import { Pager, Search, usePage } from '../shared/paging.tsx';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
+import { Messages } from './messages.tsx';
 import { loadSuperStream, READERS_MAX } from './stream-status.ts';
+
+type SuperStreamInfo = Awaited<ReturnType<SuperStream['describe']>>;
 
 export function SuperStreams(): VNode {
   const page = usePage(client.superStreams);
@@ -42,42 +46,119 @@ export function SuperStreams(): VNode {
   );
 }
 
-export function SuperStreamView({ name: superStream }: { name: string }): VNode {
-  const loaded = usePoll((signal) => loadSuperStream(superStream, signal));
+export function SuperStreamView({
+  name,
+  tab = 'status',
+}: {
+  name: string;
+  tab: string | undefined;
+}): VNode {
+  const loaded = usePoll((signal) => loadSuperStream(name, signal));
+  const parent = ['super-streams', name] as const;
+  const link = (to: string) => href([...parent, to]);
   return (
     <>
-      <Heading kind="Super stream" title={superStream}>
-        {loaded.data && (
-          <Delete
-            name={superStream}
-            resource={client.superStream(superStream)}
-            next={href(['super-streams'])}
-          >
-            This permanently deletes all partitions, their messages and their groups.
-          </Delete>
-        )}
-      </Heading>
+      <Heading kind="Super stream" title={name} />
       <Await value={loaded}>
-        {({ info: { partitions }, groups }) => (
+        {({ info, groups, sizes, samples }) => (
           <>
-            <GroupTable parent={['super-streams', superStream]} groups={groups} />
-            {groups.length === READERS_MAX && (
-              <p class="muted">These are the first {READERS_MAX} groups.</p>
+            {tab !== 'status' && <StoppedGroups parent={parent} groups={groups} />}
+            <Fields
+              style="stats"
+              values={{
+                Messages: count(
+                  info.partitions.reduce((sum, one) => sum + one.next - one.first, 0),
+                ),
+                Size: bytes(samples.at(-1)?.size),
+                'Per second': count(samples.at(-1)?.rate),
+              }}
+            />
+            <Tabs
+              label="Super stream"
+              current={link(tab)}
+              links={{
+                Status: link('status'),
+                Messages: link('messages'),
+                Settings: link('settings'),
+              }}
+            />
+            {tab === 'status' && (
+              <>
+                <GroupTable parent={parent} groups={groups} />
+                {groups.length === READERS_MAX && (
+                  <p class="muted">These are the first {READERS_MAX} groups.</p>
+                )}
+                <Partitions info={info} sizes={sizes} />
+              </>
             )}
-            <Card title="Partitions">
-              <Table
-                rows={partitions}
-                id={({ partition }) => partition}
-                columns={[
-                  ['Stream', ({ stream }) => <a href={href(['streams', stream])}>{stream}</a>],
-                  ['Messages', (one) => count(one.next - one.first), 'number'],
-                  ['Next offset', (one) => count(one.next), 'number'],
-                ]}
-              />
-            </Card>
+            {tab === 'messages' && <PartitionMessages info={info} />}
+            {tab === 'settings' && (
+              <Card title="Settings">
+                <Fields values={{ partitions: info.partition_count, ...info.settings }} />
+                <div class="row">
+                  <Delete
+                    name={name}
+                    resource={client.superStream(name)}
+                    next={href(['super-streams'])}
+                  >
+                    This permanently deletes all partitions, their messages and their groups.
+                  </Delete>
+                </div>
+              </Card>
+            )}
           </>
         )}
       </Await>
+    </>
+  );
+}
+
+function Partitions({
+  info,
+  sizes,
+}: {
+  info: SuperStreamInfo;
+  sizes: ReadonlyMap<string, number>;
+}): VNode {
+  return (
+    <Card title="Partitions">
+      <Table
+        rows={info.partitions}
+        id={({ partition }) => partition}
+        columns={[
+          ['Stream', ({ stream }) => <a href={href(['streams', stream])}>{stream}</a>],
+          ['Messages', (one) => count(one.next - one.first), 'number'],
+          ['Size', ({ stream }) => bytes(sizes.get(stream)), 'number'],
+          ['Next offset', (one) => count(one.next), 'number'],
+        ]}
+      />
+    </Card>
+  );
+}
+
+/** Partitions have no common order, so this shows one at a time. */
+function PartitionMessages({ info: { partitions } }: { info: SuperStreamInfo }): VNode {
+  const names = partitions.map(({ stream }) => stream);
+  const { partition: chosen = names[0] ?? '' } = currentQuery();
+  const loaded = usePoll(() => client.stream(chosen).describe(), [chosen]);
+  return (
+    <>
+      <label>
+        Partition to show and search
+        <select
+          value={chosen}
+          onChange={({ currentTarget }) =>
+            navigate(withQuery({ partition: currentTarget.value, at: '' }))
+          }
+        >
+          {names.map((name) => (
+            <option key={name} value={name}>
+              {name}
+            </option>
+          ))}
+        </select>
+      </label>
+      <Await value={loaded}>{(info) => <Messages key={info.stream_id} info={info} />}</Await>
     </>
   );
 }

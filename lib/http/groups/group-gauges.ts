@@ -58,6 +58,11 @@ const GAUGES: readonly {
     value: ({ dead }) => dead,
   },
   {
+    name: 'varve_group_held',
+    help: 'Dead messages that hold back their successors.',
+    value: ({ entry, dead }) => (entry.settings.onFailure === 'hold' ? dead : 0),
+  },
+  {
     name: 'varve_group_dropped',
     help: 'Messages that were removed or lost before the group had finished them.',
     value: ({ dropped }) => dropped,

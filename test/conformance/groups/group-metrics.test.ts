@@ -86,6 +86,8 @@ describe.each(STORES)('group metrics, in %s', (store) => {
       `varve_group_deferred${other} 0`,
       `varve_group_dropped${labels} 0`,
       `varve_group_dropped${other} 0`,
+      `varve_group_held${labels} 0`,
+      `varve_group_held${other} 0`,
       `varve_group_inflight${labels} 2`,
       `varve_group_inflight${other} 0`,
       `varve_group_lag_messages${labels} 8`,

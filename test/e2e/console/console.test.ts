@@ -49,6 +49,7 @@ test('an empty server shows how to publish, and names and content stay text', as
   await textOf(region(page, 'Message 0')).toContain('"<img>": "<img>"');
   expect(await page.locator('img').count()).toBe(0);
 
+  await follow(page, 'Settings');
   // By keyboard, the dialog's default is to go back.
   await page.getByRole('button', { name: 'Delete' }).press('Enter');
   await page.getByRole('dialog').waitFor();
@@ -100,7 +101,7 @@ test('what is in this stream: tail, pause, jump, filter and publish', async ({
   const stream = varve.stream('orders');
   await stream.publish(orders(5), { create: true });
   await page.goto(`${url}/#/streams/orders`);
-  const top = rows(page).first().getByRole('link');
+  const top = rows(page).first().getByRole('link').first();
   await textOf(top).toBe('4');
   await stream.publish(orders(5_000));
   await textOf(top).toBe('5004');
@@ -410,6 +411,7 @@ test('signs in with a token, or gets it from varve console', async ({ page }) =>
   await page.getByLabel('Token').fill(reader);
   await press(page, 'Sign in');
   await textOf(region(page, 'Latest messages')).toContain('through the proxy');
+  await follow(page, 'Settings');
   await act(page, 'Purge');
   await textOf(page.getByRole('alert')).toContain('configure');
   await press(page, 'Back');

@@ -205,7 +205,7 @@ test('an offline MQTT session is healthy, and offers only what it allows', async
   await act(page, 'Publish', { 'Routing key': 'a.b', Body: 'on' });
   await done(page, '(stored)');
   await page.goto(`${server.url}/#/queues/mqtt.sensor`);
-  await textOf(page.locator('main')).toMatch(/MQTT session.*healthy\s+Purge\s+Delete\s+Ready\s+1/s);
+  await textOf(page.locator('main')).toMatch(/MQTT session.*healthy\s+Ready\s+1.*Purge\s+Delete/s);
   await audit(page, 'mqtt');
 
   await page.goto(`${server.url}/#/`);

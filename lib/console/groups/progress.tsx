@@ -1,0 +1,83 @@
+/** The top of a group's page: its state, position, rate and time left, and the message that holds it. */
+import type { VNode } from 'preact';
+import type { GroupInfo } from '../../client/connect.ts';
+import { isHeld, severity, stateOf } from '../../health/diagnosis.ts';
+import { type DescribedGroup, firstHeld, heldText } from '../../health/held.ts';
+import { count, duration } from '../../health/units.ts';
+import { Advice, Findings } from '../health/findings.tsx';
+import { record, type Sample } from '../health/history.ts';
+import { Card, Fields, Problem } from '../shared/layout.tsx';
+import { withQuery } from '../shared/location.ts';
+import { usePoll } from '../shared/polling.ts';
+import { client } from '../shared/session.ts';
+import { finishedBy, type GroupStatus, seriesOf, withFindings } from '../streams/stream-status.ts';
+import { idOf } from './deliveries.tsx';
+import { paceOf } from './pace.ts';
+
+interface GroupProgress extends GroupStatus {
+  /** The offsets that the group is done with, and the stream's next one. Both are sums over partitions. */
+  readonly position: number;
+  readonly end: number;
+  readonly samples: readonly Sample[];
+}
+
+/** Records a sample. */
+export function observeProgress(source: string, info: GroupInfo): GroupProgress {
+  const committed = (info.partitions ?? [info]).reduce((sum, one) => sum + (one.committed ?? 0), 0);
+  const end = committed + info.lag.messages;
+  // Messages that wait for their key's turn hold back only the committed offset.
+  const passed = Math.min(finishedBy(info), committed);
+  const position = Math.max(passed - (isHeld(info) ? info.dead : 0), 0);
+  const counts = { published: end, finished: position, size: null, lag: end - position };
+  return {
+    ...withFindings(source, info),
+    position,
+    end,
+    samples: record(seriesOf(source, info), counts),
+  };
+}
+
+function stateText({ findings, position, end }: GroupProgress, leftMs: number | undefined): string {
+  const state = stateOf(findings);
+  if (severity(findings) === 2 || state === 'failing') return state;
+  if (position >= end) return 'up to date';
+  return leftMs === undefined ? 'behind' : 'catching up';
+}
+
+export function Progress(described: DescribedGroup & { readonly info: GroupProgress }): VNode {
+  const { info } = described;
+  const { findings, position, end, samples } = info;
+  const { rate, leftMs } = paceOf(samples);
+  const hasEstimate = leftMs && severity(findings) < 2 && info.push?.state !== 'paused';
+  return (
+    <Card title="Progress" tools={<Findings findings={findings} />}>
+      {isHeld(info) && <Held {...described} />}
+      <Advice findings={findings} />
+      <Fields
+        style="stats"
+        values={{
+          State: stateText(info, hasEstimate ? leftMs : undefined),
+          Position: `${count(position)} of ${count(end)}`,
+          'Per second': count(rate),
+          'Time left': hasEstimate ? duration(leftMs) : '–',
+        }}
+      />
+      {position < end && <progress aria-label="Position" value={position} max={end} />}
+    </Card>
+  );
+}
+
+function Held(described: DescribedGroup): VNode {
+  const { data: message, error } = usePoll(() => firstHeld(client, described));
+  if (message === undefined) return <Problem error={error} />;
+  return (
+    <div class="notice bad">
+      <p>{heldText(message)}</p>
+      <p>
+        Fix the handler and redrive{' '}
+        <a href={withQuery({ status: 'dead', after: '', at: idOf(message) })}>this message</a>, or
+        discard it.
+      </p>
+    </div>
+  );
+}

@@ -1,0 +1,62 @@
+/** A projection's progress and holds, and the history of a key. */
+import { expect } from 'vitest';
+import { act, audit, follow, press, region, test, textOf } from './browser.ts';
+
+const events = (length, key) =>
+  Array.from({ length }, (_, cents) => ({ key, json: { cents }, headers: { type: 'Deposited' } }));
+
+test('S25: a rebuild shows its progress, and the message that holds it', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const stream = varve.stream('accounts');
+  await stream.publish(events(1_000, ' <ada>'), { create: true });
+  await stream.publish(events(10_000, 'bob'));
+  const group = stream.group('balances');
+  const progress = region(page, 'Progress');
+  await page.goto(`${url}/#/streams/accounts/readers`);
+  await act(page, 'Create group', { Name: 'balances', Ordering: 'stream', 'On failure': 'hold' });
+  await textOf(progress).toContain('0 of 11,000');
+  await textOf(progress).toMatch(/Per second\s+0/);
+  await (await group.receive({ member: 'm', max: 900, keepsOrder: true })).ack();
+  await textOf(progress).toMatch(/catching up.*900 of 11,000.*Time left\s+\d/s);
+  await audit(page, 'rebuild');
+
+  const claim = await group.receive({ member: 'm' });
+  const error = { type: 'InvalidPayload' };
+  await claim.nack(claim.messages, { terminal: true, reason: 'unknown type', error });
+  await textOf(progress).toMatch(/offset 900, key " <ada>": .*unknown type.*State\s+held.*900 of/s);
+  await follow(page, 'this message');
+  await textOf(region(page, 'Messages')).toContain('<ada>');
+  await audit(page, 'held');
+
+  await follow(page, '<ada>');
+  await textOf(region(page, 'Messages from first')).toMatch(
+    /<ada>\s+"type":"Deposited"\s+\{"cents":0\}/,
+  );
+  await follow(page, 'Go live');
+  await textOf(region(page, 'Latest messages')).toContain('the last 10,000 of 11,000');
+  await follow(page, 'Settings');
+  await press(page, 'Purge');
+  await textOf(page.getByRole('dialog')).toContain('11,000 messages');
+  await press(page, 'Back');
+
+  await follow(page, 'Group balances');
+  await act(page, 'Seek', { 'Offset or time': '99999' });
+  await textOf(page.getByRole('status')).toContain('Warning:');
+  await textOf(progress).toContain('up to date');
+});
+
+test('a super stream has a size and messages', async ({ page, url, varve }) => {
+  await varve.superStream('clicks').declare({ partitions: 2 });
+  await varve.stream('clicks-1').publish(events(2, 'ada'));
+  const { bytes } = await varve.stream('clicks-1').describe();
+  await page.goto(url);
+  await textOf(page.locator('figure.size strong')).toBe(`${bytes} B`);
+  await follow(page, 'clicks');
+  await follow(page, 'Messages');
+  await page.getByLabel('Partition').selectOption('clicks-1');
+  await expect.poll(() => page.getByRole('link', { name: 'ada' }).count()).toBe(2);
+  await audit(page, 'super-stream-messages');
+});
