@@ -26,7 +26,8 @@ const billing = lambda('billing').addEnvironment('CURRENCIES', process.env['CURR
 const jobs = lambda('jobs');
 
 const definitions = parse(readFileSync('varve.yaml', 'utf8'));
-const varve = new Varve(stack, 'Varve', { stage: 'example', emulator, definitions });
+const parameters = { AutoExpress: 'all' };
+const varve = new Varve(stack, 'Varve', { stage: 'example', emulator, definitions, parameters });
 varve.grantPublish(checkout, 'orders');
 varve.grantPublish(billing, ['outbox', 'jobs']);
 varve.grantPublish(jobs, 'outbox');

@@ -23,6 +23,7 @@ import { ROOT } from '../../../scripts/local/tools.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { fullTest } from '../../support/full-test.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { followLedgerExample } from './ledger-example.ts';
 import { testShopExample } from './shop-example.ts';
 import { testStartingPages } from './starting-pages.ts';
 
@@ -113,6 +114,9 @@ describe('from a tarball', () => {
   const varve = (command, more) => sh('tarball', `PATH=node_modules/.bin:$PATH; ${command}`, more);
 
   test('serves and imports', () => checkInstallation('tarball'));
+
+  test('DV1 S24 S25: examples/ledger works as its README says', () =>
+    followLedgerExample({ at, sh, env }));
 
   fullTest('the client installs alone, with its types and its signer', async () => {
     const pack = '"$ROOT"/node_modules/.bin/node "$ROOT"/scripts/pack-client.ts';

@@ -1,0 +1,31 @@
+/** A read model in SQLite. Each row has a state and the offset of the last event in it. */
+import { DatabaseSync } from 'node:sqlite';
+import { accounts } from './ledger.ts';
+
+interface Projection<State> {
+  apply(key: string, offset: number, fold: (state?: State) => State): void;
+  rows(): Record<string, State>;
+}
+
+export async function openProjection<State>(name: string): Promise<Projection<State>> {
+  // A recreated stream starts again at offset 0, so it needs a new file.
+  const { stream_id: streamId } = await accounts.describe();
+  const database = new DatabaseSync(`${name}-${streamId}.db`, { timeout: 5_000 });
+  database.exec(`PRAGMA journal_mode = WAL;
+    CREATE TABLE IF NOT EXISTS model (key TEXT PRIMARY KEY, state TEXT, applied INTEGER)`);
+  const load = database.prepare('SELECT state FROM model WHERE key = ?');
+  // One write stores the state with its offset, and ignores an event that is delivered again.
+  const save = database.prepare(`INSERT INTO model VALUES (:key, :state, :offset)
+    ON CONFLICT DO UPDATE SET state = :state, applied = :offset WHERE applied < :offset`);
+  const stateOf = (row: Record<string, unknown>): State => JSON.parse(String(row['state']));
+  return {
+    apply(key, offset, fold) {
+      const row = load.get(key);
+      save.run({ key, offset, state: JSON.stringify(fold(row && stateOf(row))) });
+    },
+    rows() {
+      const rows = database.prepare('SELECT key, state FROM model ORDER BY key').all();
+      return Object.fromEntries(rows.map((row) => [row['key'], stateOf(row)]));
+    },
+  };
+}
