@@ -5,6 +5,7 @@ import type { AccessConfig } from '../lib/config/access-config.ts';
 import { parseAccessConfig, parseOrigins } from '../lib/config/access-config.ts';
 import { type PushConfig, parsePushConfig } from '../lib/config/push-config.ts';
 import { type Endpoints, parseEndpoints } from '../lib/config/service-config.ts';
+import { type AutoExpress, parseAutoExpress } from '../lib/core/log/auto-express-setting.ts';
 import { parseDuration } from '../lib/core/log/duration.ts';
 import { INVOCATIONS_PATTERN } from '../lib/core/push/invocations.ts';
 import type { RoleSettings } from './role-scopes.ts';
@@ -19,8 +20,8 @@ export interface FunctionSettings extends Endpoints {
   readonly pushFunction?: string;
   /** The limit of its concurrent invocations (SPEC PU21). */
   readonly pushInvocations?: number;
-  /** Whether busy queues use express storage by themselves (SPEC T19). The default is true. */
-  readonly autoExpress?: boolean;
+  /** The default is true. */
+  readonly autoExpress?: AutoExpress;
   readonly push: PushConfig;
   /** The streams and queues whose depth and age go to CloudWatch (SPEC MO3). */
   readonly backlogMetrics?: { readonly namespace: string; readonly patterns: readonly string[] };
@@ -68,9 +69,7 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
     ...(deliverFunction !== '' && { deliverFunction }),
     ...(pushFunction !== '' && { pushFunction }),
     ...pushInvocations(environment),
-    ...(environment['VARVE_AUTO_EXPRESS'] && {
-      autoExpress: flag('VARVE_AUTO_EXPRESS', environment),
-    }),
+    ...autoExpress(environment),
     push: push.config,
     ...backlogMetrics(environment),
     ...roles(environment),
@@ -95,6 +94,14 @@ function pushInvocations(environment: Environment): Pick<FunctionSettings, 'push
   if (!value) return {};
   if (INVOCATIONS_PATTERN.test(value)) return { pushInvocations: Number(value) };
   throw new Error(`VARVE_PUSH_INVOCATIONS must be from 1 to 9999, not ${JSON.stringify(value)}`);
+}
+
+function autoExpress(environment: Environment): Pick<FunctionSettings, 'autoExpress'> {
+  const value = environment['VARVE_AUTO_EXPRESS'];
+  if (!value) return {};
+  const parsed = parseAutoExpress('VARVE_AUTO_EXPRESS', value);
+  if (parsed.kind === 'reject') throw new Error(parsed.reason);
+  return { autoExpress: parsed.value };
 }
 
 function backlogMetrics(environment: Environment): Pick<FunctionSettings, 'backlogMetrics'> {

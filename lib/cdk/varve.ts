@@ -3,7 +3,15 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { AspectPriority, Aspects, Lazy, RemovalPolicy, Stack, Token } from 'aws-cdk-lib';
+import {
+  Annotations,
+  AspectPriority,
+  Aspects,
+  Lazy,
+  RemovalPolicy,
+  Stack,
+  Token,
+} from 'aws-cdk-lib';
 import type { CfnTable } from 'aws-cdk-lib/aws-dynamodb';
 import { type CfnRole, PolicyStatement } from 'aws-cdk-lib/aws-iam';
 import type { CfnFunction } from 'aws-cdk-lib/aws-lambda';
@@ -11,6 +19,7 @@ import { Asset } from 'aws-cdk-lib/aws-s3-assets';
 import { CfnInclude } from 'aws-cdk-lib/cloudformation-include';
 import type { Construct } from 'constructs';
 import { parse } from 'yaml';
+import { capacityWarning } from '../core/log/auto-express-setting.ts';
 import type { Fields } from './definitions.ts';
 import { deployedUrlOnEmulator } from './emulator-url.ts';
 import { allow, built, functionArn, type StageProps, VarveStage } from './stage.ts';
@@ -61,7 +70,9 @@ export class Varve extends VarveStage {
     super(scope, id, props);
     const { template: folder = built('template'), emulator } = props;
     this.#template = JSON.parse(readFileSync(join(folder, 'template.json'), 'utf8'));
-    this.resources = include(this, this.#template, parametersOf(this.#template, props));
+    const parameters = parametersOf(this.#template, props);
+    this.resources = include(this, this.#template, parameters);
+    this.#warnOfCapacity(parameters);
     this.#configureFunctions(folder);
     this.acknowledge(this.resources, ACKNOWLEDGED);
     for (const name of ['Url', 'ScopedUrl']) {
@@ -94,6 +105,13 @@ export class Varve extends VarveStage {
     return policyDocument.Statement.filter((one: Fields) => one['Action']).map((one: Fields) =>
       PolicyStatement.fromJson({ ...one, Resource: Token.asString(one['Resource']) }),
     );
+  }
+
+  /** It may fail `cdk synth --strict`, because no earlier release accepted these parameters (SPEC CDK4). */
+  #warnOfCapacity({ AutoExpress, TableWriteUnits }: Fields): void {
+    const warning = capacityWarning(AutoExpress, TableWriteUnits);
+    if (warning)
+      Annotations.of(this).addWarningV2('varve:capacity', `${warning.detail}; ${warning.fix}`);
   }
 
   #configureFunctions(folder: string): void {

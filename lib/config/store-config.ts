@@ -1,4 +1,5 @@
 /** Store settings: a local folder, or an S3 bucket and a DynamoDB table. */
+import { type AutoExpress, parseAutoExpress } from '../core/log/auto-express-setting.ts';
 import { parseDuration } from '../core/log/duration.ts';
 import { type Endpoints, parseEndpoints } from './service-config.ts';
 
@@ -15,7 +16,7 @@ export type StoreConfig =
       readonly region: string;
       /** Runs push runners in this Lambda function instead of the server. */
       readonly pushFunction?: string;
-      readonly autoExpress?: boolean;
+      readonly autoExpress?: AutoExpress;
       /** Creates the bucket and the table if they are missing. */
       readonly createStore?: boolean;
     });
@@ -63,12 +64,14 @@ function parseAws(source: SettingSource) {
   const endpoints = parseEndpoints(source.environment);
   if (typeof endpoints === 'string') return reject(endpoints);
   const pushFunction = source.environment['VARVE_PUSH_FUNCTION'];
-  const auto = source.environment['VARVE_AUTO_EXPRESS'] || 'true';
-  if (auto !== 'true' && auto !== 'false')
-    return reject(`VARVE_AUTO_EXPRESS must be true or false, not ${show(auto)}`);
+  const auto = parseAutoExpress(
+    'VARVE_AUTO_EXPRESS',
+    source.environment['VARVE_AUTO_EXPRESS'] || 'true',
+  );
+  if (auto.kind === 'reject') return auto;
   const optional = {
     ...endpoints,
-    ...(auto === 'false' && { autoExpress: false }),
+    ...(auto.value !== true && { autoExpress: auto.value }),
     ...(pushFunction && { pushFunction }),
   };
   const store = { kind: 'aws' as const, bucket, table, region, ...optional };

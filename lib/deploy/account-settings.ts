@@ -2,6 +2,7 @@
  * Applies the stage settings for a VPC, a KMS key and a permissions boundary to a packaged template. Resources are
  * selected by type, so that optional functions are covered too.
  */
+import { capacityWarning, parseAutoExpress } from '../core/log/auto-express-setting.ts';
 import { quote } from '../core/quote.ts';
 
 type Fields = Record<string, unknown>;
@@ -58,14 +59,20 @@ export function parseAccountSettings(
 /** Otherwise CloudFormation, or the functions, would reject these only during the deployment. */
 export function checkCostSettings(stage: object, error: (reason: string) => Error): void {
   const { auto_express, push_memory_mb: mb, table_read_units, table_write_units } = Object(stage);
-  if (!/^(?:true|false)$/.test(auto_express))
-    throw error('the stage setting auto_express must be true or false');
+  const auto = parseAutoExpress('the stage setting auto_express', String(auto_express));
+  if (auto.kind === 'reject') throw error(auto.reason);
   if (!/^\d+$/.test(mb) || mb < 256 || mb > 10_240)
     throw error('the stage setting push_memory_mb must be a whole number from 256 to 10240');
   if (!/^(?:0 0|[1-9]\d* [1-9]\d*)$/.test(`${table_read_units} ${table_write_units}`))
     throw error(
       'set table_read_units and table_write_units both to whole numbers above 0, or both to 0',
     );
+}
+
+export function costWarnings(stage: object): string[] {
+  const { auto_express, table_write_units } = Object(stage);
+  const warning = capacityWarning(auto_express, table_write_units);
+  return warning ? [`${warning.detail}; ${warning.fix}`] : [];
 }
 
 export function applyAccountSettings(resources: Resources, settings: AccountSettings): void {

@@ -23,6 +23,7 @@ import type { LayoutState } from '../ports/layout.ts';
 import {
   applyAccountSettings,
   checkCostSettings,
+  costWarnings,
   parseAccountSettings,
   type Resources,
 } from './account-settings.ts';
@@ -78,7 +79,7 @@ export class DeployPlugin {
       this.#warnOfIgnoredParams();
       this.#checkPush();
       this.#checkMonitoring();
-      checkCostSettings(this.#serverless.service.custom.settings, (reason) => this.#error(reason));
+      this.#checkCost();
     },
     'after:aws:package:finalize:mergeCustomProviderResources': () => {
       const { custom, provider } = this.#serverless.service;
@@ -139,6 +140,12 @@ export class DeployPlugin {
       );
     if (!(Number(age) >= 60))
       throw this.#error('the stage setting push_backlog_seconds must be a number of at least 60');
+  }
+
+  #checkCost(): void {
+    const { settings } = this.#serverless.service.custom;
+    checkCostSettings(settings, (reason) => this.#error(reason));
+    for (const warning of costWarnings(settings)) this.#output.log.notice(`warning: ${warning}`);
   }
 
   async #prepare(): Promise<void> {

@@ -82,3 +82,11 @@ test('T5: what is due is looked for often where that costs nothing', () => {
   const environment = { VARVE_MAINTAIN_EVERY: '2s' };
   expect(parseMaintainEvery({ flags: {}, environment }, 'aws')).toEqual({ kind: 'ok', ms: 2_000 });
 });
+
+test.each([
+  ['all', { store: { autoExpress: 'all' } }],
+  ['false', { store: { autoExpress: false } }],
+  ['ALL', { reason: 'VARVE_AUTO_EXPRESS must be true, false or all, not "ALL"' }],
+])('T19: a server with VARVE_AUTO_EXPRESS=%s', (VARVE_AUTO_EXPRESS, expected) => {
+  expect(store(AWS, { ...REGION, VARVE_AUTO_EXPRESS })).toMatchObject(expected);
+});

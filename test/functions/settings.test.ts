@@ -37,7 +37,12 @@ test('set variables override the defaults', () => {
   });
 });
 
+test('T19: a function accepts auto_express: all', () => {
+  expect(parseFunctionSettings({ ...REQUIRED, VARVE_AUTO_EXPRESS: 'all' }).autoExpress).toBe('all');
+});
+
 test.each([
+  [{ VARVE_AUTO_EXPRESS: 'on' }, 'VARVE_AUTO_EXPRESS must be true, false or all, not "on"'],
   [{ VARVE_BUCKET: '' }, 'VARVE_BUCKET is not set'],
   [{ VARVE_TABLE: undefined }, 'VARVE_TABLE is not set'],
   [{ AWS_REGION: undefined }, 'AWS_REGION is not set'],

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path';
 import process from 'node:process';
 import type { Command } from 'commander';
 import { quotaAdvice } from '../../core/push/invocations.ts';
+import { costWarnings } from '../../deploy/account-settings.ts';
 import { examples, pairs } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { buildInClone, DEFAULT_STAGES, OSLS_QUIET, STAGES, withStack } from '../shared/stack.ts';
@@ -60,10 +61,11 @@ export function addDeploy(program: Command, context: Context): void {
     .option('--stages <file>', 'your own stage settings')
     .addHelpText('after', examples('template --stage prod', 'template --param dashboard=true'))
     .action(async (options: TemplateOptions) => {
-      const { writeTemplate } = await import('../shared/template.ts');
+      const { settingsOf, writeTemplate } = await import('../shared/template.ts');
       const files = await writeTemplate(options);
-      if (context.options.json) return context.print({ files, notes: TEMPLATE_NOTES });
-      for (const note of TEMPLATE_NOTES) context.warn(note);
+      const notes = [...TEMPLATE_NOTES, ...costWarnings(settingsOf(options))];
+      if (context.options.json) return context.print({ files, notes });
+      for (const note of notes) context.warn(note);
       await context.write(`${files.join('\n')}\n`);
     });
 }

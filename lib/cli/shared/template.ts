@@ -11,6 +11,7 @@ import process from 'node:process';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { BACKLOG_PATTERNS } from '../../config/flags.ts';
+import { AUTO_EXPRESS_VALUES } from '../../core/log/auto-express-setting.ts';
 import { INVOCATIONS_PATTERN } from '../../core/push/invocations.ts';
 import {
   applyAccountSettings,
@@ -67,7 +68,9 @@ const PARAMETERS: Record<string, Fields> = {
     AllowedPattern: INVOCATIONS_PATTERN.source,
   }),
   push_memory_mb: count('Memory of push', { MinValue: 256, MaxValue: 10_240 }),
-  auto_express: toggle('Busy queues use the table'),
+  auto_express: text('Busy queues use the table; all adds streams, and needs more write units', {
+    AllowedValues: AUTO_EXPRESS_VALUES.map(String),
+  }),
   table_read_units: count('Set together with TableWriteUnits', { MinValue: 0 }),
   table_write_units: count('Provisioned capacity, or 0 for on demand', { MinValue: 0 }),
   push_backlog_seconds: count('Age of an unpushed message that raises an alarm', { MinValue: 60 }),

@@ -2,6 +2,7 @@
 
 import { HeadBucketCommand } from '@aws-sdk/client-s3';
 import { createLayoutClient, describeLayout } from '../../aws/sdk/layout-client.ts';
+import { capacityWarning } from '../../core/log/auto-express-setting.ts';
 import { invocationsForQuota } from '../../core/push/invocations.ts';
 import { createPrometheusMeter } from '../../http/system/prometheus-meter.ts';
 import type { Account } from './account.ts';
@@ -48,7 +49,7 @@ export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, bool
         ),
   );
   const serving = async () => (await stage.variable('VARVE_TABLE')) ?? stage.name;
-  yield check('table', async () => table(stage.account, await serving()));
+  yield check('table', async () => table(stage, await serving()));
   yield check('layout', async () => layout(stage.account, await serving()));
   return true;
 }
@@ -156,17 +157,24 @@ function hasBucket({ account, bucket }: Stage): Promise<boolean> {
   });
 }
 
-async function table(account: Account, TableName: string): Promise<Outcome> {
-  const found = await account.json<{
-    Table: { TableStatus: string; WarmThroughput?: Record<string, number> };
+async function table(stage: Stage, TableName: string): Promise<Outcome> {
+  const found = await stage.account.json<{
+    Table: {
+      TableStatus: string;
+      WarmThroughput?: Record<string, number>;
+      ProvisionedThroughput?: { WriteCapacityUnits?: number };
+    };
   }>('dynamodb', 'DescribeTable', { TableName });
   if (found === undefined) return failed(`${TableName} does not exist`, RESTORE);
-  const { TableStatus: status, WarmThroughput = {} } = found.Table;
+  const { TableStatus: status, WarmThroughput = {}, ProvisionedThroughput } = found.Table;
   if (status !== 'ACTIVE' && status !== 'UPDATING')
     return failed(
       `${TableName} is ${status}`,
       status.startsWith('INACCESSIBLE') ? 'enable its KMS key' : RESTORE,
     );
+  const autoExpress = await stage.variable('VARVE_AUTO_EXPRESS');
+  const capacity = capacityWarning(autoExpress, ProvisionedThroughput?.WriteCapacityUnits);
+  if (capacity) return warning(capacity.detail, capacity.fix);
   const { ReadUnitsPerSecond: reads, WriteUnitsPerSecond: writes } = WarmThroughput;
   if (!reads || !writes) return notRun(`${TableName} is active, but reports no warm throughput`);
   const detail = `${TableName} is warm for ${reads} read and ${writes} write units a second`;
