@@ -19,7 +19,12 @@ import { referencedChunks, referencedPieces } from '../segments/collect-objects.
 import { SegmentCache } from '../segments/segment-cache.ts';
 import { textOf } from '../shared/attribute.ts';
 import { objectNames } from '../shared/objects.ts';
-import { expressPartitions, REGISTRY, tombstoneKey } from '../shared/table-key.ts';
+import {
+  expressCursorKey,
+  expressPartitions,
+  REGISTRY,
+  tombstoneKey,
+} from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
 import { decodeRegistryEntry } from '../streams/create-stream.ts';
 import { GRACE_MS, horizonAt } from '../streams/horizon.ts';
@@ -50,7 +55,7 @@ export function createAwsAudit(dependencies: AwsContext): Audit {
         await auditGroups(context, stream, watcher);
         await reportingCorruption(watcher, () => auditStream(context, stream, watcher));
         await reportingCorruption(watcher, () => auditObjects(context, streamId, watcher));
-        if (stream.settings.storage_class === 'express' || stream.settings.queue)
+        if (await context.table.get(expressCursorKey(streamId)))
           await reportingCorruption(watcher, () => auditExpressItems(context, streamId, watcher));
       }
       await auditRecords(context, watcher, signal);

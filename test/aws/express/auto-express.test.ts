@@ -1,7 +1,10 @@
-/** When a standard queue uses the table. Unless a test says otherwise, a new instance serves each publish. */
+/** When a standard queue or stream uses the table. Unless a test says otherwise, a new instance serves each publish. */
 import { randomBytes } from 'node:crypto';
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { createAwsContext } from '../../../lib/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
+import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
@@ -49,9 +52,42 @@ test.each([
   expect(await publish(66, options)).toBe(0);
 });
 
-test('T19: a busy stream stays on S3', async () => {
+test('T19: a busy stream stays on S3 by default', async () => {
   await open({});
   expect(await publish(60)).toBe(0);
+});
+
+test.each([
+  ['stream', {}],
+  ['queue', { queue: { declared: {} } }],
+])('T19: with auto_express: all, a %s uses the table while it is busy', async (_, settings) => {
+  await open(settings);
+  const all = { autoExpress: 'all' };
+  expect([await publish(48, all), await publish(10, all)]).toEqual([0, 10]);
+  expect(await publish(1, { ...all, sizes: [3_100] })).toBe(0);
+  expect(await publish(1, { ...all, gapMs: 20_000 })).toBe(0);
+});
+
+test('T19: an instance without auto_express: all flushes a busy stream', async () => {
+  await open({});
+  expect(await publish(58, { autoExpress: 'all' })).toBe(10);
+  await store.clock.advance(91_000);
+  await store.maintenance.run(signal);
+  expect(items()).toBe(0);
+  const range = { streamId, from: 48, end: 58, bytesMax: 1 << 20 };
+  expect(await store.another().log.readChunks(range)).toHaveLength(10);
+});
+
+test('T19: the audit reports an orphaned item of a busy stream', async () => {
+  await open({});
+  await publish(49, { autoExpress: 'all' });
+  const { table, objects, clock } = store;
+  const item = table.items().find(({ k }) => k.S.startsWith('Z'));
+  await table.put({ item: { ...item, s: { S: '0'.repeat(26) } } }, 'repair');
+  const context = createAwsContext({ table, objects, clock, meter: createPrometheusMeter() });
+  const found = vi.fn();
+  await createAwsAudit(context).run({ found, progress() {} }, signal);
+  expect(found.mock.calls).toMatchObject([[{ kind: 'orphan' }]]);
 });
 
 test('T19: a queue returns to S3 while flushes are late', async () => {
