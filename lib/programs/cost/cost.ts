@@ -28,7 +28,8 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
   --push-batch N            batch_size of a target (${FLAG_DEFAULTS['push-batch']})
   --handler DURATION        how long a target takes for a call (${FLAG_DEFAULTS.handler})
   --express                 storage_class express, for publishes of up to about 4 KB (off)
-  --no-auto-express         the stage has auto_express: false, so busy queues stay on S3 (off)
+  --auto-express VALUE      express storage while busy: true for queues, all for streams too, or false (true)
+  --no-auto-express         the same as --auto-express false
   --push-memory MB          of the push function (${STAGE.pushMemoryMb})
   --provisioned             the table has provisioned capacity, 70% used (off)
   --dashboard               the stage has the CloudWatch dashboard (off)
@@ -63,6 +64,7 @@ function main(): void {
       'push-batch': flag,
       handler: flag,
       express: { type: 'boolean' },
+      'auto-express': flag,
       'no-auto-express': { type: 'boolean' },
       'push-memory': flag,
       provisioned: { type: 'boolean' },

@@ -4,6 +4,7 @@ import { AUTO_BYTES_MAX, BUSY_COMMITS } from '../../aws/express/auto-express.ts'
 import { BUNDLES_PER_BATCH, QUERIED_ITEMS_MIN } from '../../aws/express/bundle.ts';
 import { EXPRESS_BYTES_MAX } from '../../aws/express/put-express.ts';
 import { PACKING_LIMITS } from '../../aws/segments/pack-segment.ts';
+import { allowsAutoExpress } from '../../core/log/auto-express-setting.ts';
 import { SEGMENT_BYTES_DEFAULT } from '../../core/log/limits.ts';
 import { type Bill, type BillLine, billOf, line } from './bill.ts';
 import { deduplicationUsage } from './deduplication-usage.ts';
@@ -164,7 +165,7 @@ export function isExpress(workload: Workload): boolean {
   const { express, queue = false, autoExpress = true } = workload;
   if (express) return chunkBytes(workload) <= EXPRESS_BYTES_MAX;
   const isBusy = 60 * publishRate(workload) >= BUSY_COMMITS;
-  return queue && autoExpress && isBusy && chunkBytes(workload) <= AUTO_BYTES_MAX;
+  return allowsAutoExpress(autoExpress, queue) && isBusy && chunkBytes(workload) <= AUTO_BYTES_MAX;
 }
 
 /** The difference from standard storage, with one publishing instance and readers that keep up. */
@@ -172,7 +173,8 @@ function expressUnits(workload: Workload, { publishes }: Volume): Units {
   const { expressChunk, expressBundle, expressFlush, spill, removeIndexItem, newChunk } =
     OPERATION_UNITS;
   const flushes = Math.min(publishes, (workload.streams * SECONDS_PER_MONTH) / 60);
-  const perSpill = workload.publishers <= 1 ? EXPRESS_PUBLISHES_PER_SPILL : PUBLISHES_PER_SPILL;
+  const hasRoom = workload.publishers <= 1 && !workload.idempotencyWindowMs && !workload.cacheSize;
+  const perSpill = hasRoom ? EXPRESS_PUBLISHES_PER_SPILL : PUBLISHES_PER_SPILL;
   const bundles = flushes * Math.ceil(publishes / flushes / perSpill);
   const extraSpills = bundles - publishes / PUBLISHES_PER_SPILL;
   // A flush skips what a queue has already trimmed.

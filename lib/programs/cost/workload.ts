@@ -1,4 +1,5 @@
 /** The workload to price: publish rate, readers and retention. */
+import { type AutoExpress, parseAutoExpress } from '../../core/log/auto-express-setting.ts';
 import {
   CACHE_SIZE_MAX,
   LARGE_CACHE_VALUES_MAX,
@@ -41,7 +42,7 @@ export interface Workload {
   /** Every message has a deduplication value, in a cache of this size. */
   readonly cacheSize?: number;
   readonly express?: true;
-  readonly autoExpress?: false;
+  readonly autoExpress?: AutoExpress;
   readonly provisioned?: true;
   readonly pushMemoryMb?: number;
   /** The readers are push targets with the default concurrency. */
@@ -77,6 +78,7 @@ export type Flags = { readonly [Name in FlagName]?: string | undefined } & {
   readonly deduplication?: string | undefined;
   readonly queue?: boolean | undefined;
   readonly express?: boolean | undefined;
+  readonly 'auto-express'?: string | undefined;
   readonly 'no-auto-express'?: boolean | undefined;
   readonly provisioned?: boolean | undefined;
   readonly push?: boolean | undefined;
@@ -126,7 +128,7 @@ function readFlags(flags: Flags): Workload {
     ...(flags.queue && { queue: true }),
     ...readDeduplication(flags),
     ...(flags.express && { express: true }),
-    ...(flags['no-auto-express'] && { autoExpress: false }),
+    ...readAutoExpress(flags),
     ...(flags.provisioned && { provisioned: true }),
     ...(flags['push-memory'] && { pushMemoryMb: whole('push-memory', 256, MEMORY_MB.max) }),
     ...(flags.push && {
@@ -136,6 +138,15 @@ function readFlags(flags: Flags): Workload {
       },
     }),
   };
+}
+
+function readAutoExpress(flags: Flags): Pick<Workload, 'autoExpress'> {
+  const { 'auto-express': text, 'no-auto-express': isOff } = flags;
+  if (text === undefined) return isOff ? { autoExpress: false } : {};
+  if (isOff) throw new FlagError('pass either --auto-express or --no-auto-express');
+  const parsed = parseAutoExpress('--auto-express', text);
+  if (parsed.kind === 'reject') throw new FlagError(parsed.reason);
+  return { autoExpress: parsed.value };
 }
 
 function readDeduplication(flags: Flags): Pick<Workload, 'idempotencyWindowMs' | 'cacheSize'> {

@@ -10,14 +10,15 @@ import { PROJECTION_ROWS } from '../rows/projections.ts';
 import { ACCOUNT_ROWS } from './account-rows.ts';
 import { measureBare } from './bare-rows.ts';
 import { DEDUPLICATED_ROWS } from './deduplicated-rows.ts';
+import { EVENT_ROWS } from './event-rows.ts';
 import { FAIR_ROWS } from './fair-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { GENERATION_ROWS } from './generation-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
 import { MQTT_ROWS } from './mqtt-rows.ts';
 import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
-import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publish-rows.ts';
 import { OVERLOAD_ROWS } from './overload-rows.ts';
+import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publish-rows.ts';
 import { PUSH_ROWS } from './push-rows.ts';
 import { PUSHED_SINGLE_ROWS } from './pushed-single-rows.ts';
 import { measureDelivery, measurePages } from './read-rows.ts';
@@ -111,6 +112,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...NAMED_SCHEDULE_ROWS,
       ...ACCOUNT_ROWS,
       ...PUSHED_SINGLE_ROWS,
+      ...EVENT_ROWS,
       ...FAIR_ROWS,
       ...DEDUPLICATED_ROWS,
       ...GENERATION_ROWS,

@@ -47,10 +47,8 @@ export async function priceSingles({ seed, autoExpress, ...load }) {
   };
   const [idle, { usd, handled, times }] = [await run(0), await run(load.rate)];
   const stored = times.filter(Boolean);
-  const apiSeconds = stored.reduce((sum, ms) => sum + ms + COMPUTING_MS, 0) / 1_000;
-  const total = usd - idle.usd + apiSeconds * AWS_PRICES.lambdaGibSecond;
   return {
-    '$/million': 1e6 * (total / stored.length + AWS_PRICES.lambdaRequest),
+    '$/million': perMillion(usd - idle.usd, stored),
     ...percentiles('handler', handled),
     ...percentiles('publish', stored),
     undelivered: times.length - handled.length,
@@ -78,7 +76,14 @@ async function measure(stage: Stage, { rate, seconds, sizes, target, seed }) {
   return { usd: spent(stage), handled, times };
 }
 
-function spent({ objects: { calls }, totals, push, busySeconds }: Stage): number {
+/** Adds the API's invocations, one for each duration. */
+export function perMillion(usd: number, requestsMs: readonly number[]): number {
+  const apiSeconds = requestsMs.reduce((sum, ms) => sum + ms + COMPUTING_MS, 0) / 1_000;
+  const total = usd + apiSeconds * AWS_PRICES.lambdaGibSecond;
+  return 1e6 * (total / requestsMs.length + AWS_PRICES.lambdaRequest);
+}
+
+export function spent({ objects: { calls }, totals, push, busySeconds }: Stage): number {
   const quantities = {
     s3Put: calls.put + calls.list,
     s3Get: calls.get,

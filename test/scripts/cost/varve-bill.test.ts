@@ -224,6 +224,16 @@ test('the bill follows auto_express, provisioned capacity and the memory of push
   );
 });
 
+test('idempotency keys halve the bundles of a busy stream', () => {
+  const puts = (flags) => {
+    const { workload } = parseWorkload({ batch: '1', 'auto-express': 'all', ...flags });
+    return monthlyUnits(workload, volumeOf(workload)).puts / PUBLISHES;
+  };
+
+  expect(puts({})).toBeCloseTo(1 / 32);
+  expect(puts({ 'idempotency-keys': true })).toBeCloseTo(1 / 16);
+});
+
 test('idempotency keys add their writes and reads, and storage for their window', () => {
   const lines = (flags) => {
     const { workload } = parseWorkload({ batch: '1', ...flags });

@@ -95,3 +95,10 @@ test.each([
 ])('rejects the push flags %j', (flags, reason) => {
   expect(parseWorkload(flags)).toEqual({ kind: 'reject', reason: expect.stringContaining(reason) });
 });
+
+test.each([
+  [{ 'auto-express': 'streams' }, '--auto-express must be true, false or all, not "streams"'],
+  [{ 'auto-express': 'all', 'no-auto-express': true }, 'either --auto-express or'],
+])('%j is rejected', (flags, reason) => {
+  expect(parseWorkload(flags).reason).toContain(reason);
+});

@@ -1,0 +1,63 @@
+/** The latency and price of single events on one stream, each with a key and an idempotency key. */
+import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
+import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { type Arrivals, sendAtRandom } from './arrivals.ts';
+import { percentiles } from './push-rows.ts';
+import { perMillion, spent } from './single-rows.ts';
+import { createStage, type Stage } from './stage.ts';
+
+interface Load extends Arrivals {
+  readonly autoExpress: AutoExpress;
+}
+
+const LOADS = [
+  { rate: 1, seconds: 3_600, autoExpress: 'all' },
+  { rate: 10, seconds: 300, autoExpress: 'all' },
+  { rate: 100, seconds: 30, autoExpress: 'all' },
+  { rate: 300, seconds: 20, autoExpress: 'all' },
+  { rate: 10, seconds: 300, autoExpress: true },
+] as const;
+const BODY_BYTES = 256;
+const LAST_FLUSH_MS = 180_000;
+
+export const EVENT_ROWS = Object.fromEntries(
+  LOADS.map((load) => [
+    `single events: ${load.rate} a second with auto_express ${load.autoExpress}`,
+    ({ seed }) => priceEvents({ ...load, seed }),
+  ]),
+);
+
+/** Above an idle stage. Includes the start on S3 and the flushes, but no readers, packing or storage. */
+export async function priceEvents(load: Load) {
+  const idle = createStage(load.seed, load);
+  const busy = createStage(load.seed, load);
+  await idle.run(publishEvents(idle, { ...load, rate: 0 }));
+  const times = await busy.run(publishEvents(busy, load));
+  const stored = times.filter(Boolean);
+  return {
+    '$/million': perMillion(spent(busy) - spent(idle), stored),
+    ...percentiles('ack', stored),
+    'write units each': (busy.totals.write - idle.totals.write) / stored.length,
+    'PUTs each': busy.objects.calls.put / stored.length,
+    failed: times.length - stored.length,
+  };
+}
+
+async function publishEvents(stage: Stage, arrivals: Arrivals) {
+  await declareStream(stage.fastApi, 'events', {});
+  const times = await sendAtRandom(stage, arrivals, (index, random) => {
+    const event = {
+      body: Uint8Array.from({ length: BODY_BYTES }, () => 256 * random()),
+      contentType: 'application/octet-stream',
+      key: Buffer.from(`k${Math.floor(100_000 * random())}`),
+    };
+    const idempotency = { kind: 'messages', keys: [{ index: 0, key: `event/${index}` }] };
+    const request = { stream: 'events', batch: encodeBatch([event], true), idempotency };
+    return stage.request((api) => publishMessages(api, request));
+  });
+  await stage.sleep(LAST_FLUSH_MS);
+  stage.figures();
+  return times;
+}

@@ -1,0 +1,26 @@
+/** The calculated bill against the store calls that the fleet model counts. */
+import { expect, test } from 'vitest';
+import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
+import { volumeOf } from '../../../lib/programs/cost/volume.ts';
+import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+import { priceEvents } from '../../bench/simulated-aws/event-rows.ts';
+
+test('the price of single events with auto_express: all agrees with the model', async () => {
+  const { workload } = parseWorkload({
+    'auto-express': 'all',
+    'messages-per-second': '10',
+    'idempotency-keys': true,
+    size: '256',
+    batch: '1',
+    readers: '0',
+    publishers: '0',
+    retention: '1h',
+  });
+  const requests = varveBill(workload).lines.filter(({ label }) => !/months|Watch/.test(label));
+  const usd = requests.reduce((sum, line) => sum + line.usd, 0);
+  const modelled = await priceEvents({ rate: 10, seconds: 120, seed: 1, autoExpress: 'all' });
+  const ratio = (1e6 * usd) / volumeOf(workload).messages / modelled['$/million'];
+
+  // Allows 10%, and 5% for the model's start on S3.
+  expect(Math.abs(ratio - 1)).toBeLessThan(0.15);
+});
