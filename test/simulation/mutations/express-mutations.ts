@@ -120,6 +120,19 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'express-unmarked-stream',
+    what: 'does not mark the express refs of a stream that is only busy',
+    scenario: 'busy-stream',
+    seedsMax: 50,
+    patches: [
+      {
+        file: 'lib/aws/publish/commit-object.ts',
+        find: 'return true;',
+        replace: 'return isChosen || Boolean(settings.queue);',
+      },
+    ],
+  },
+  {
     name: 'express-not-swept',
     what: 'does not record express storage in the tombstone',
     scenario: 'express-lifecycle',

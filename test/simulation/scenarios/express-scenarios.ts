@@ -7,6 +7,7 @@ import { readPages } from './read-pages.ts';
 import { named, type Scenario } from './scenario.ts';
 import type { Stage } from './stage.ts';
 import { writeUnnamed as unnamed, writeSlowly } from './write-unnamed.ts';
+import { writeKeys } from './write-values.ts';
 
 function switchClass(stage: Stage): Promise<void> {
   const storage_class = stage.chance.percent(60) ? 'express' : 'standard';
@@ -65,6 +66,26 @@ export const EXPRESS_SCENARIOS: readonly Scenario[] = [
       },
       { work: sweep, clients: 1, rounds: 4 },
       { work: readPages, clients: 2, rounds: 4 },
+    ],
+  },
+  {
+    name: 'busy-stream',
+    streams: 1,
+    services: 4,
+    autoExpress: 'all',
+    settings: longSegments,
+    endsEarly: 20,
+    pauseMsEnd: 400,
+    cast: [
+      { work: unnamed, clients: 3, rounds: 20 },
+      { work: writeKeys, clients: 2, rounds: 20 },
+      { work: writeSlowly, clients: 1, rounds: 3 },
+      { work: maintain, clients: 1, rounds: 10 },
+      { work: flushNow, clients: 1, rounds: 10 },
+      { work: packAndCollect, clients: 1, rounds: 8 },
+      { work: trim, clients: 1, rounds: 8 },
+      { work: remove, clients: 1, rounds: 8 },
+      { work: readPages, clients: 2, rounds: 10 },
     ],
   },
 ];

@@ -89,10 +89,11 @@ function weather(percent: number): Faults {
 
 /** Creates most streams up front. The others are created by a publish or a client. */
 async function begin(world: World, options: ClusterOptions, scenario: Scenario): Promise<Stage> {
-  const { settings = someSettings, upgradeMsEnd } = scenario;
+  const { settings = someSettings, upgradeMsEnd, autoExpress } = scenario;
   const stage = new Stage(world, {
     ...options,
     upgradeMsEnd,
+    autoExpress,
     streams: namesOf(scenario).map(streamName),
   });
   const { oracle, chance, streams } = stage;

@@ -18,6 +18,7 @@ export const SCENARIO_NAMES = [
   'patching',
   'express',
   'express-lifecycle',
+  'busy-stream',
   'deduplicating',
   'deduplicating-before-upgrade',
   'deduplicating-in-upgrade',

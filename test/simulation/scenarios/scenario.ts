@@ -1,4 +1,5 @@
 /** A scenario: its clients, the amount of each kind of work, and its faults. */
+import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import type { Faults } from '../faults.ts';
 import type { World } from '../world.ts';
@@ -33,6 +34,7 @@ export interface Scenario<On = Stage> {
   readonly settings?: (stage: Stage) => StreamSettings;
   /** The table has layout 8 until a random time below this one, which each service reads from its own clock. */
   readonly upgradeMsEnd?: number;
+  readonly autoExpress?: AutoExpress;
   /** The percentage of seeds in which all processes crash together in the middle of the run. */
   readonly endsEarly?: number;
   /** Clients never time out, so their calls run in order. Services must not crash. */

@@ -4,6 +4,7 @@ import type { AwsContext } from '../../../lib/aws/aws-context.ts';
 import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createAwsContext } from '../../../lib/aws/create-context.ts';
 import { LAYOUT_OF } from '../../../lib/core/layout-features.ts';
+import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { UNSHARED_LAYOUT } from '../../../lib/ports/layout.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -25,11 +26,16 @@ export interface Service extends AwsStore {
   readonly context: AwsContext;
 }
 
-/** Layout 9 is writable from `upgradeMs` on. */
+interface ServiceOptions {
+  /** Layout 9 is writable from this time on. */
+  readonly upgradeMs?: () => number;
+  readonly autoExpress?: AutoExpress;
+}
+
 export function createService(
   process: Process,
   oracle: Oracle,
-  upgradeMs = () => Number.NEGATIVE_INFINITY,
+  { upgradeMs = () => Number.NEGATIVE_INFINITY, autoExpress }: ServiceOptions = {},
 ): Service {
   const { table, objects, clock, random } = process;
   const layout = {
@@ -37,7 +43,7 @@ export function createService(
     writable: async (needed) =>
       needed < LAYOUT_OF.idempotency || upgradeMs() < 0 || clock.nowMs() >= upgradeMs(),
   };
-  const parts = { table, objects, clock, random, telemetry, layout };
+  const parts = { table, objects, clock, random, telemetry, layout, autoExpress };
   const store = createAwsStore({ ...parts, meter: createPrometheusMeter() });
   const openRows = new OpenRows(store.groups);
   return {

@@ -1,4 +1,5 @@
 /** A cluster whose clients call the store's ports, under the oracle of the log. */
+import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
 import type { StreamName } from '../../../lib/core/log/ids.ts';
 import { Oracle } from '../oracle/oracle.ts';
 import type { World } from '../world.ts';
@@ -8,6 +9,7 @@ import { createService, type Service } from './service.ts';
 export interface StageOptions extends ClusterOptions {
   readonly streams: readonly StreamName[];
   readonly upgradeMsEnd?: number;
+  readonly autoExpress?: AutoExpress;
 }
 
 export class Stage extends Cluster<Service> {
@@ -18,7 +20,12 @@ export class Stage extends Cluster<Service> {
     let nowMs = () => 0;
     const oracle = new Oracle(world, () => nowMs());
     let upgradeMs = Number.NEGATIVE_INFINITY;
-    super(world, options, (process) => createService(process, oracle, () => upgradeMs));
+    super(world, options, (process) =>
+      createService(process, oracle, {
+        upgradeMs: () => upgradeMs,
+        autoExpress: options.autoExpress,
+      }),
+    );
     const { upgradeMsEnd } = options;
     oracle.requests.isOrdered = upgradeMsEnd === undefined;
     if (upgradeMsEnd !== undefined)
