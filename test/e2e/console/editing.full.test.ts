@@ -116,7 +116,7 @@ test('find a message by text, in a stream and on the pages of a queue', async ({
   await varve.stream('orders').publish(orders(50, 10_000));
   await varve.queue('jobs').declare();
   await varve.queue('jobs').publish(orders(1_010));
-  const top = rows(page).first().getByRole('link');
+  const top = rows(page).first().getByRole('link').first();
   const search = async (text) => {
     await page.getByLabel('Text in').fill(text);
     await page.keyboard.press('Enter');

@@ -24,8 +24,8 @@ test('S25: a rebuild shows its progress, and the message that holds it', async (
   await audit(page, 'rebuild');
 
   const claim = await group.receive({ member: 'm' });
-  const error = { type: 'InvalidPayload' };
-  await claim.nack(claim.messages, { terminal: true, reason: 'unknown type', error });
+  const errorType = 'InvalidPayload';
+  await claim.nack(claim.messages, { terminal: true, reason: 'unknown type', errorType });
   await textOf(progress).toMatch(/offset 900, key " <ada>": .*unknown type.*State\s+held.*900 of/s);
   await follow(page, 'this message');
   await textOf(region(page, 'Messages')).toContain('<ada>');
