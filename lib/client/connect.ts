@@ -58,7 +58,7 @@ export type { DelayedEntry } from './delayed.ts';
 export type { Binding, Exchange, ExchangeInfo, ExchangeSettings } from './exchange.ts';
 export type { Filter } from './filter.ts';
 export type { DeadSelection, Delivery, ErrorCounts, Group, GroupInfo } from './group.ts';
-export type { GroupDescription, GroupSettings, KeyLoad } from './group-settings.ts';
+export type { FailureSetting, GroupDescription, GroupSettings, KeyLoad } from './group-settings.ts';
 export type { LambdaHandler, LazyWebhookOptions, Webhook, WebhookOptions } from './handlers.ts';
 export type { Message } from './message.ts';
 export { Nack } from './nack.ts';

@@ -18,8 +18,6 @@ export interface GroupSettings extends FilterOptions {
   readonly mode?: 'shared' | 'single_active';
   /** With `key` a message waits until earlier ones with its key succeeded or are dead, and with `stream` for all earlier ones of its stream or partition. */
   readonly ordering?: 'none' | 'key' | 'stream';
-  /** With `hold`, a dead message holds back its successors until a redrive succeeds or it is discarded. Needs an `ordering`. */
-  readonly onFailure?: 'continue' | 'hold';
   /** With `key`, the keys of waiting messages take turns, so one key's backlog delays no other. */
   readonly fairness?: 'none' | 'key';
   /** Unsettled messages that one key may have, over all members. Turns `fairness` on. */
@@ -63,10 +61,15 @@ export type GroupUpdate = {
   readonly [Name in Exclude<keyof GroupSettings, 'start'>]?: GroupSettings[Name] | null;
 };
 
-/** An object that also holds a handler's options, whose `onFailure` is a callback. */
-export type WithCallback<Settings> = Omit<Settings, 'onFailure'> & {
-  readonly onFailure?: (...failure: never[]) => void;
-};
+/** Apart from {@link GroupSettings}, so that one object can serve as those and as a worker's options. */
+export interface FailureSetting {
+  /** With `hold`, a dead message holds back its successors until a redrive succeeds or it is discarded. Needs an `ordering`. */
+  readonly onFailure?: 'continue' | 'hold' | null;
+}
+
+/** Also fits an object that holds a handler's options, whose `onFailure` is a callback. */
+export type WithFailureSetting<Settings> = Settings &
+  (FailureSetting | { readonly onFailure?: (...failure: never[]) => void });
 
 /** JSON leaves a function out, so the server cannot report it. */
 export function warnOfCallback(settings: object, warn: Warn = warnOnConsole): void {

@@ -135,6 +135,7 @@ test('the types that released programs derive and construct stay valid', () => {
   expectTypeOf<Argument<Stream['declare']>>().toEqualTypeOf<StreamSettings>();
   expectTypeOf<Argument<Queue['declare']>>().toEqualTypeOf<QueueSettings>();
   expectTypeOf<Argument<Group['declare']>>().toEqualTypeOf<GroupSettings>();
+  expectTypeOf<GroupSettings>().toExtend<Parameters<Group['work']>[1]>();
   expectTypeOf<Argument<Group['create']>>().toEqualTypeOf<GroupSettings>();
   expectTypeOf<Argument<Exchange['declare']>>().toEqualTypeOf<ExchangeSettings>();
   expectTypeOf<Argument<Exchange['bind']>>().toHaveProperty('routingKey');
