@@ -20,7 +20,7 @@ import { releasePublisher } from '../publish/publisher-entry.ts';
 import { allEnded, Slots } from '../shared/slots.ts';
 import type { UpdateRequest } from '../shared/table.ts';
 import { shardKey, timerKey } from '../shared/table-key.ts';
-import { getAll } from '../shared/table-reads.ts';
+import { existingKeys, getAll } from '../shared/table-reads.ts';
 import { loadBulk, pendingTimers, pointedBulk, removeFromBulk } from './bulk-item.ts';
 import { putDelayedObject, removeBodies, timerPuts } from './delayed-bodies.ts';
 import { type LoadedTimer, RecordReader } from './due-messages.ts';
@@ -166,10 +166,13 @@ async function removeMessages(
   const removal = { ids: new Set(plan.ids), anchor: { key: shardKey(shard), update: '' } };
   for (const key of plan.bulks) await removeFromBulk(context, key, removal);
   const ids = covered?.flatMap(({ timer }) => (timer.bulk ? [] : timer.message.id)) ?? plan.ids;
+  const planned = ids.map((id) => timerKey(shard, id));
+  // An earlier run may have deleted some. Deleting those again is billed, so a throttled plan would never end.
+  const keys = covered ? planned : await existingKeys(table, planned);
   const parts = Array.from({ length: DELETES_MAX }, (_, part) =>
-    ids.filter((_id, index) => index % DELETES_MAX === part).map((id) => timerKey(shard, id)),
+    keys.filter((_key, index) => index % DELETES_MAX === part),
   );
-  await Promise.all(parts.map((keys) => table.deleteMany(keys)));
+  await Promise.all(parts.map((part) => table.deleteMany(part)));
 }
 
 /** Returns the messages in plan order, or undefined if any is gone. */

@@ -44,11 +44,8 @@ export async function hasBundle(
   return (await objects.getRange(bundleName(streamId, bundle), { start: 0, end: 1 })) !== undefined;
 }
 
-/**
- * Reads items by range, which costs a unit for 4 KiB instead of one for each. Returns them by sort key, and may omit
- * any: other items in a range can displace them.
- */
-export async function queryBundled(
+/** The items that the bundles still have, by sort key. A range costs a unit for 4 KiB instead of one for each item. */
+export async function loadBundled(
   table: Table,
   streamId: StreamId,
   bundles: readonly Bundle[],
@@ -62,7 +59,11 @@ export async function queryBundled(
       return (await table.query({ k, from, to, limit: 2 * ids.length })).items;
     }),
   );
-  return new Map(pages.flat().map((item) => [textOf(item, 's'), item]));
+  const items = new Map(pages.flat().map((item) => [textOf(item, 's'), item]));
+  // Other items in a range can displace these.
+  const unread = keys.filter(({ s }) => !items.has(s));
+  for (const item of await getAll(table, unread)) items.set(textOf(item, 's'), item);
+  return items;
 }
 
 /** Idempotent. Returns false if an item is missing and no other process has written the bundle. */
@@ -72,11 +73,9 @@ export async function putBundle(
   { known, ...bundle }: Bundle & { readonly known?: ReadonlyMap<string, Item> },
 ): Promise<boolean> {
   const keys = bundle.ulids.map((ulid) => expressKey(streamId, ulid));
-  const unread = keys.filter(({ s }) => !known?.has(s));
-  const items = [
-    ...keys.flatMap<Item>(({ s }) => known?.get(s) ?? []),
-    ...(await getAll(stores.table, unread)),
-  ];
+  const items = known
+    ? keys.flatMap<Item>(({ s }) => known.get(s) ?? [])
+    : await getAll(stores.table, keys);
   if (items.length < keys.length) return await hasBundle(stores, streamId, bundle);
   const byId = new Map(items.map((item) => [textOf(item, 's'), item]));
   let timeMs = 0;

@@ -11,13 +11,14 @@ import { REFS_PER_INDEX_ITEM, spillWhile } from '../publish/spill-refs.ts';
 import { segmentHolding } from '../segments/stream-segments.ts';
 import { numberOf, numberValue } from '../shared/attribute.ts';
 import { removeItems } from '../shared/remove-items.ts';
+import { allEnded } from '../shared/slots.ts';
 import type { Table } from '../shared/table.ts';
 import { expressCursorKey, expressKey, expressPartitions } from '../shared/table-key.ts';
 import { horizonAt } from '../streams/horizon.ts';
 import { type Bundle, placeRefs } from '../streams/placed-refs.ts';
 import { indexRefs, refsBefore } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
-import { BUNDLES_PER_BATCH, FLUSH_LAG_MS, putBundle, queryBundled } from './bundle.ts';
+import { BUNDLES_PER_BATCH, FLUSH_LAG_MS, loadBundled, putBundle } from './bundle.ts';
 
 /** Takes a few seconds, and other streams are waiting. */
 const BUNDLES_PER_RUN = 512;
@@ -110,12 +111,14 @@ async function flushBatch(
   const stream = await context.streams.cachedById(streamId);
   const settled = stream?.settings.queue ? stream.tail.first : 0;
   const needed = bundles.filter((bundle) => bundle.end > settled);
-  const known = await queryBundled(table, streamId, needed);
-  await Promise.all(
+  const known = await loadBundled(table, streamId, bundles);
+  await allEnded(
     bundles.map(async (bundle) => {
       if (needed.includes(bundle) && !(await putBundle(context, streamId, { ...bundle, known })))
         await requireUnneeded(context, streamId, bundle);
-      await table.deleteMany(bundle.ulids.map((ulid) => expressKey(streamId, ulid)));
+      // Deleting a missing item is billed, so a flush that was throttled would otherwise never get further.
+      const keys = bundle.ulids.map((ulid) => expressKey(streamId, ulid));
+      await table.deleteMany(keys.filter(({ s }) => known.has(s)));
     }),
   );
   await table.update(

@@ -2,6 +2,7 @@
 
 import { compareBytes } from '../../format/ulid.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { textOf } from './attribute.ts';
 import type { Item, ItemKey, QueryRequest, Table } from './table.ts';
 
 /** The limit of BatchGetItem and TransactGetItems. */
@@ -94,4 +95,14 @@ export async function listByName<Entry extends { readonly name: string }>(
     }
   }
   return entries;
+}
+
+export async function existingKeys(
+  table: Table,
+  keys: readonly ItemKey[],
+): Promise<readonly ItemKey[]> {
+  return (await getAll(table, keys)).map((item) => ({
+    k: textOf(item, 'k'),
+    s: textOf(item, 's'),
+  }));
 }

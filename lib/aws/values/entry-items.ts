@@ -13,6 +13,8 @@ import type { JournalEntry } from './journal.ts';
 
 /** Bounded by the connections a process can spare. */
 const WRITES_MAX = 32;
+/** Bounds the writes that concurrent spills duplicate. */
+const STEP_ENTRIES = 16;
 /** Far more than DynamoDB's clock can differ from an instance's. */
 const TTL_MARGIN_MS = 3_600_000;
 /** DynamoDB deletes an expired item for free within a few days. One that is older is in a table without TTL. */
@@ -43,6 +45,28 @@ export async function putEntries(
 ): Promise<void> {
   const slots = new Slots(WRITES_MAX);
   await allEnded(entries.map((entry) => slots.run(() => putEntry(table, id, entry))));
+}
+
+/** Like {@link putEntries}, but continues the work of a failed or concurrent spill. Writing an item again is billed. */
+export async function putAbsentEntries(
+  table: Table,
+  id: StreamId,
+  entries: readonly JournalEntry[],
+): Promise<void> {
+  for (let at = 0; at < entries.length; at += STEP_ENTRIES) {
+    const step = entries.slice(at, at + STEP_ENTRIES);
+    const stored = await loadEntries(
+      table,
+      id,
+      step.map(({ hash }) => hash),
+    );
+    const isAbsent = (entry: JournalEntry): boolean =>
+      !stored.some(
+        ({ position, hash }) =>
+          position === entry.position && Buffer.compare(hash, entry.hash) === 0,
+      );
+    await putEntries(table, id, step.filter(isAbsent));
+  }
 }
 
 /** The condition keeps a late copy from replacing a newer entry. */

@@ -10,7 +10,7 @@ import { allEnded } from '../shared/slots.ts';
 import type { UpdateRequest } from '../shared/table.ts';
 import { entryMarkerKey, tailKey } from '../shared/table-key.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
-import { putEntries, removeObsoleteEntries } from './entry-items.ts';
+import { putAbsentEntries, putEntries, removeObsoleteEntries } from './entry-items.ts';
 import { type JournalEntry, journalEntries } from './journal.ts';
 import { addToRing } from './ring-item.ts';
 
@@ -61,8 +61,9 @@ export async function spillJournal(
     if (stream?.tail.streamId !== tail.streamId || base >= end) break;
     const range = { from: base, end: Math.min(end, base + ENTRIES_REMOVED_MAX) };
     const { forItems, forRing, evicted } = entriesOf(stream, range);
+    const isShared = from === 0 || base < from;
     await allEnded([
-      writeItems(context, stream, { entries: forItems, written }),
+      writeItems(context, stream, { entries: forItems, written, isShared }),
       addToRing(table, tail.streamId, { entries: forRing, evicted }),
     ]);
     const cut = await table.update(removal(stream, range, { forItems, forRing }), 'versioned');
@@ -95,11 +96,18 @@ function entriesOf(
   };
 }
 
+interface ItemWrite {
+  readonly entries: readonly JournalEntry[];
+  readonly written: Map<number, JournalEntry>;
+  /** Other processes may have written some of them. */
+  readonly isShared?: boolean;
+}
+
 /** Skips the entries in `written`, and adds the others to it. */
 async function writeItems(
   { table }: AwsContext,
   { tail: { streamId, journal } }: CachedStream,
-  { entries, written }: { entries: readonly JournalEntry[]; written: Map<number, JournalEntry> },
+  { entries, written, isShared }: ItemWrite,
 ): Promise<void> {
   const missing = entries.filter(({ position }) => !written.has(position));
   if (missing.length === 0) return;
@@ -108,7 +116,9 @@ async function writeItems(
     const { k, s } = entryMarkerKey(streamId);
     await table.put({ item: { k: textValue(k), s: textValue(s) } }, 'orphan');
   }
-  await putEntries(table, streamId, missing);
+  if (isShared && missing.length > ENTRIES_PER_SPILL)
+    await putAbsentEntries(table, streamId, missing);
+  else await putEntries(table, streamId, missing);
   for (const entry of missing) written.set(entry.position, entry);
 }
 

@@ -44,8 +44,9 @@ export const JOURNAL_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: SPILL,
-        find: '{ entries: forItems, written }',
-        replace: '{ entries: forItems.filter(({ position }) => position >= from), written }',
+        find: '{ entries: forItems, written, isShared }',
+        replace:
+          '{ entries: forItems.filter(({ position }) => position >= from), written, isShared }',
       },
     ],
   }),
