@@ -10,6 +10,7 @@ import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { ChangeOutcome, GroupKey } from '../../ports/groups.ts';
 import { StoreError, withPossibleEffects } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
+import { waitOutOverload, wasThrottled } from '../publish/overload.ts';
 import { writeAndWakeRunner } from '../push/wake-runner.ts';
 import { textOf } from '../shared/attribute.ts';
 import type { Item, TransactionStep, UpdateRequest, WriteResult } from '../shared/table.ts';
@@ -43,13 +44,15 @@ export async function changeGroup(
     await putLease(context, { streamId, stream: stream.name, groupId, name, dueMs });
   }
 
-  const update = groupUpdate(hotKey(group.groupId), change);
+  const root = groupUpdate(hotKey(group.groupId), change);
+  const update = root && change.isContested ? { ...root, isPerishable: true } : root;
   const steps = rows.flatMap((one) => rowSteps(group.groupId, one));
   const lanes = laneSteps(group.groupId, change);
   if (hasDuplicateKeys(steps)) return { kind: 'conflict' };
   const isFenced =
     change.isRequested === true && (await context.layout.writable(LAYOUT_OF.generations));
   const writer = isFenced ? underGroupGeneration(context, stream, group) : context;
+  const startMs = context.clock.elapsedMs();
   try {
     if (lanes.length > 0 && steps.length === 0)
       return await writeLanes(writer, { update, steps: lanes });
@@ -70,6 +73,10 @@ export async function changeGroup(
         ),
     });
   } catch (error) {
+    if (change.isContested && wasThrottled(context, error, startMs)) {
+      await waitOutOverload(context, 0);
+      return { kind: 'conflict' };
+    }
     if (!(error instanceof StoreError) || error.sideEffects === 'none') throw error;
     return await inferOutcome(context, { group, change, error });
   }

@@ -16,17 +16,25 @@ export async function unlessThrottled<Result>(
   context: AwsContext,
   work: (context: AwsContext) => Promise<Result>,
 ): Promise<Result | 'throttled'> {
-  const { table, clock, throttledMs } = context;
+  const { table, clock } = context;
   const update: Table['update'] = (request, resend) =>
     table.update({ ...request, isPerishable: true }, resend);
   const startMs = clock.elapsedMs();
   try {
     return await work({ ...context, table: { ...table, update } });
   } catch (error) {
-    const isRefused = error instanceof StoreError && error.sideEffects === 'none';
-    if (isRefused && throttledMs() >= startMs) return 'throttled';
+    if (wasThrottled(context, error, startMs)) return 'throttled';
     throw error;
   }
+}
+
+/** Whether the table refused a request that began at `startMs`, without effect. */
+export function wasThrottled(
+  { throttledMs }: AwsContext,
+  error: unknown,
+  startMs: number,
+): boolean {
+  return error instanceof StoreError && error.sideEffects === 'none' && throttledMs() >= startMs;
 }
 
 /** Waits without writing, or gives up. `waits` counts the commit's earlier ones. */
@@ -38,6 +46,6 @@ export async function waitOutOverload({ clock, random }: AwsContext, waits: numb
 
 export function overloaded(): StoreError {
   return unavailableError(
-    'the stream gets more deduplicated publishes than it can take; retry the request, and use batches or a super stream',
+    'the stream gets more deduplicated publishes than it can take; retry the request, and use batches or a super stream; give a batch one idempotency key for the request instead of one for each message',
   );
 }

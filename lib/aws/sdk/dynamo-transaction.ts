@@ -41,6 +41,7 @@ export function createTransact(options: DynamoOptions): Table['transact'] {
     });
     return transactWrite({
       effect: 'repeatable',
+      failsIfThrottled: steps.some((step) => step.kind === 'update' && step.isPerishable),
       recover: recoverFailedConditions,
       // The condition may hold again by the time a delayed attempt arrives.
       isInconclusive: ({ kind }) => kind === 'conflict',

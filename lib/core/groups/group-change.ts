@@ -109,6 +109,8 @@ export interface GroupChange extends StateChange {
   };
   /** Set for a purge, discard or redrive, which must not take effect after a later request (PROTOCOL R33). */
   readonly isRequested?: boolean;
+  /** Many members plan against this version. A store that is overloaded reports a conflict instead of writing later (PROTOCOL R35). */
+  readonly isContested?: boolean;
   /** To report once the change is written. Stores ignore it. */
   readonly drops?: readonly Drop[];
 }

@@ -148,6 +148,17 @@ test.each(CASES)('a transaction handles $met', async ({ faults, outcome, sent })
   expect(network.requests('TransactWriteItems')).toHaveLength(sent);
 });
 
+test.each([THROTTLED, canceled('ThrottlingError', 'None')])(
+  'a throttled transaction with a perishable update is not sent again: $code',
+  async (fault) => {
+    const { table, faults } = createOfflineAws();
+    faults.next('TransactWriteItems', fault);
+    const steps = STEPS.with(0, { ...STEPS[0], isPerishable: true });
+
+    expect(await outcomeOf(table.transact(steps, 'token'))).toBe('unavailable none');
+  },
+);
+
 test('a failed condition returns the current items', async () => {
   const { table, faults } = createOfflineAws();
   const CancellationReasons = [

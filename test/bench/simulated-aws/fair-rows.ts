@@ -5,6 +5,7 @@ import { receiveFromQueue } from '../../../lib/services/queues/consume-queue.ts'
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { decodeBatch, encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { seededRandom } from '../../support/seeded-random.ts';
 import { sendAtRandom } from './arrivals.ts';
 import { percentiles, setFunction } from './push-rows.ts';
 import { createStage, type Stage } from './stage.ts';
@@ -27,6 +28,9 @@ const DEFAULTS = {
 const PUBLISH_MESSAGES = 1_000;
 const CALL_MS = 20;
 const DRAIN_MS = 4_000;
+
+/** Keys in random order, measured after the first scans. */
+const TENANTS = { backlog: 5_000, isShuffled: true, rate: 0, warmUpMs: 8_000, seconds: 12 };
 
 const COMPARED = {
   'single claims, empty jobs': { jobMs: 0, seconds: 6 },
@@ -52,6 +56,9 @@ function* loads() {
   }
   yield ['behind 60 floods, 16 workers', { floods: 60 }];
   yield ['behind 60 floods, 64 calls', { floods: 60, workers: 64, isPushed: true }];
+  for (const floods of [1, 30, 100, 128])
+    for (const workers of [8, 16, 32, 64])
+      yield [`${floods} tenants, ${workers} workers`, { ...TENANTS, floods, workers }];
   for (const [name, load] of Object.entries(COMPARED)) {
     yield [`${name}, in turns`, load];
     yield [`${name}, plain`, { ...load, settings: {} }];
@@ -93,6 +100,8 @@ async function measure(stage: Stage, load): Promise<object> {
     work(stage, { member: `w${at}`, max: load.max, handle }, stop.signal),
   );
   if (load.isPushed) await pushTo(stage, load, handle);
+  if (load.warmUpMs) await stage.sleep(load.warmUpMs);
+  handled = 0;
   const before = { ms: now(), write: stage.totals.write };
   const sent = await sendAtRandom(stage, load, (_, random) => {
     const message = { key: `key-${Math.floor(random() * load.keys)}`, text: `${now()}` };
@@ -102,7 +111,7 @@ async function measure(stage: Stage, load): Promise<object> {
     'messages/s': (1_000 * handled) / (now() - before.ms),
     'write units/message': (stage.totals.write - before.write) / handled,
   };
-  await stage.sleep(DRAIN_MS);
+  if (sent.length > 0) await stage.sleep(DRAIN_MS);
   stop.abort();
   await Promise.all(workers);
   stage.figures();
@@ -113,13 +122,17 @@ async function measure(stage: Stage, load): Promise<object> {
   };
 }
 
-async function fillQueue({ fastApi }: Stage, { settings, backlog, floods }): Promise<void> {
+async function fillQueue(
+  { fastApi }: Stage,
+  { settings, backlog, floods, isShuffled, seed },
+): Promise<void> {
+  const random = seededRandom(seed);
   await declareQueue(fastApi, 'q', { principal, settings });
   for (let first = 0; first < backlog; first += PUBLISH_MESSAGES)
     await publish(
       fastApi,
       Array.from({ length: PUBLISH_MESSAGES }, (_, at) => ({
-        key: `flood-${(first + at) % floods}`,
+        key: `flood-${isShuffled ? Math.floor(random() * floods) : (first + at) % floods}`,
         text: '',
       })),
     );

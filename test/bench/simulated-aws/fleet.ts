@@ -100,7 +100,7 @@ export function createFleet(seed: number) {
     /** All capacity units so far. */
     totals: limited.totals,
     /** Limits the write units a second of the whole table from now on, as provisioned capacity does. */
-    provision: (units: number) => limited.provision(units),
+    provision: (units: number, savedMs = TABLE_BURST_MS) => limited.provision(units, savedMs),
     /** The usage since the previous call. */
     takeUsage: () => limited.takeUsage(),
   };
@@ -182,7 +182,8 @@ class LimitedTable {
     table.watch(({ key, after }) => this.#sizes.set(nameOf(key), writeUnits(after, after)));
   }
 
-  provision(units: number) {
+  provision(units: number, savedMs: number) {
+    this.#tableBusyUntil = this.#time.clock.elapsedMs() + TABLE_BURST_MS - savedMs;
     this.#tableUnits = units;
   }
 
@@ -223,7 +224,7 @@ class LimitedTable {
       if (obstacle === undefined) return result;
       this.#usage[obstacle]++;
       request.seen[obstacle] = clock.elapsedMs();
-      if (obstacle === 'throttled' && request.given[0].isPerishable) break;
+      if (obstacle === 'throttled' && [request.given[0]].flat()[0].isPerishable) break;
       const [baseMs, capMs] = BACKOFFS[obstacle];
       await sleep(chance() * Math.min(capMs, baseMs * 2 ** attempt));
     }
@@ -231,6 +232,7 @@ class LimitedTable {
   }
 
   #obstacle({ name, kind, keys }) {
+    if (keys.length === 0) return undefined;
     const limitMs = this.#time.clock.elapsedMs() + BURST_MS;
     if (keys.some(({ k }) => this.#busyUntil.get(`${kind} ${k}`) > limitMs)) return 'throttled';
     if (kind === 'write' && this.#tableBusyUntil > limitMs + TABLE_BURST_MS) return 'throttled';

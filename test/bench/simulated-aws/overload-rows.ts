@@ -16,6 +16,8 @@ import { declare, setFunction } from './push-rows.ts';
 import { createStage, type Stage } from './stage.ts';
 
 const HEADROOM = 1.4;
+/** The unused capacity before the spike. With all five minutes, some loads would never be throttled. */
+const SAVED_MS = 60_000;
 const MINUTES_MAX = 12;
 /** The run ends after this many minutes in a row without failures or backlog. */
 const CALM_MINUTES = 3;
@@ -74,7 +76,7 @@ export async function runSpike(stage: Stage, load, { seed, rate, headroom = HEAD
   };
   await minute();
   const steady = [await minute(), await minute()];
-  stage.provision((headroom * rate * (steady[0].units + steady[1].units)) / 2);
+  stage.provision((headroom * rate * (steady[0].units + steady[1].units)) / 2, SAVED_MS);
   await minute(10);
   const minutes = [];
   for (let calm = 0; calm < CALM_MINUTES && minutes.length < MINUTES_MAX; ) {

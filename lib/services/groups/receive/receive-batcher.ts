@@ -4,6 +4,7 @@
  */
 import { LRUCache } from 'lru-cache';
 import { isAhead } from '../../../core/clock-skew.ts';
+import { takesTurns } from '../../../core/fairness/group-lines.ts';
 import type { GroupChange } from '../../../core/groups/group-change.ts';
 import { fitsOneWrite } from '../../../core/groups/group-change.ts';
 import type { GroupState } from '../../../core/groups/group-state.ts';
@@ -148,7 +149,7 @@ export class ReceiveBatcher {
       return isStale;
     }
     try {
-      const change = keepingOrder(snapshot.view, planned.change);
+      const change = markContested(snapshot, keepingOrder(snapshot.view, planned.change));
       const state = await writeChange(this.#dependencies, snapshot.loaded, change);
       if (state === undefined) {
         this.#cached = undefined;
@@ -257,6 +258,12 @@ function keepingOrder({ settings, state }: GroupView, change: GroupChange): Grou
   const reliesOnRows = settings.mode === 'single_active' || isHolding({ settings, state });
   if (!reliesOnRows || !isClaiming || !structure) return change;
   return { ...change, structure: { ...structure, rowsVersion: state.rowsVersion } };
+}
+
+/** Without lanes, all members write the root. A push runner has no rivals. */
+function markContested({ loaded, view }: GroupSnapshot, change: GroupChange): GroupChange {
+  const isShared = !loaded.entry.push && (takesTurns(view) || view.settings.ordering === 'key');
+  return isShared && change.structure ? { ...change, isContested: true } : change;
 }
 
 /** Acks bypass the batcher, and the claims that they have closed would slow down every plan. */

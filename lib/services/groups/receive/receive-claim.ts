@@ -17,6 +17,8 @@ import { groupFull } from './receive-request.ts';
 import { type Waiting, waitForChange } from './wait-for-change.ts';
 
 const ATTEMPTS_MAX = 200;
+/** A conflict in an overloaded store includes a wait, so the attempts alone could outlast the request. */
+const CONFLICTS_MS_MAX = 15_000;
 /** Conflicts in a row after which a receive reserves messages in a lane. */
 const CONTENDED_AFTER = 3;
 /** A receive that has scanned keys retries at once this often, because the others rely on its write. */
@@ -54,6 +56,7 @@ class ReceiveLoop {
   readonly #signal: AbortSignal;
   readonly #planner: ReceivePlanner;
   #attempts = 0;
+  #firstConflictMs = 0;
 
   constructor(components: Components, request: ReceiveRequest, signal: AbortSignal) {
     this.#components = components;
@@ -143,7 +146,10 @@ class ReceiveLoop {
   }
 
   async #countConflict(submittedMs: number): Promise<void> {
-    if (this.#attempts++ === ATTEMPTS_MAX) {
+    if (this.#attempts === 0) this.#firstConflictMs = submittedMs;
+    const isLate =
+      this.#attempts >= SCANNED_ATTEMPTS && submittedMs - this.#firstConflictMs > CONFLICTS_MS_MAX;
+    if (this.#attempts++ === ATTEMPTS_MAX || isLate) {
       throw new LogError('too many concurrent updates to the group; retry the request', {
         code: 'unavailable',
         ...(this.#planner.hasSettled && { sideEffects: 'possible' }),

@@ -1,0 +1,127 @@
+/** Work that a throttled table interrupts continues where it stopped, and pays for no write twice (PROTOCOL R35). */
+import { expect, onTestFinished, test } from 'vitest';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { append, createStream, publish, STREAM } from '../../contract/contract-steps.ts';
+import { bodiesIn, holding, releaseAt } from '../../contract/delayed/timer-steps.ts';
+import { keyed } from '../../contract/publish/value-steps.ts';
+import { createMemoryObjects } from '../../simulation/memory-objects.ts';
+import { createMemoryTable } from '../../simulation/memory-table.ts';
+import { interceptTable } from '../../simulation/scenarios/intercept.ts';
+import { createApi, START_MS } from '../../support/api.ts';
+import { openMemoryAws } from '../../support/aws/memory-aws.ts';
+import { batchOf } from '../../support/batches.ts';
+import { askFor, declareGroup, publishMany } from '../../support/groups/group-steps.ts';
+
+const { signal } = new AbortController();
+const names = (prefix, count) => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+
+/** Returns a function that opens an instance whose table takes only so many items of one kind of write. */
+function rationed(store, isRationed) {
+  const written = [];
+  const open = (ration) => {
+    let left = ration;
+    const interceptor = async ({ method, args: [request] }, send) => {
+      const items = [request].flat().filter((one) => isRationed(method, one));
+      if (items.length > left) throw unavailableError('throttled');
+      left -= items.length;
+      written.push(...items);
+      return await send();
+    };
+    return store.another({ table: (table) => interceptTable(table, interceptor) });
+  };
+  return { open, written };
+}
+
+async function whileClockRuns({ clock }, work) {
+  let isDone = false;
+  const ending = work.finally(() => {
+    isDone = true;
+  });
+  while (!isDone) await clock.run(250);
+  return await ending;
+}
+
+test('a full journal is spilled by publishes that each get a few writes through', async () => {
+  const store = openMemoryAws();
+  await createStream(store);
+  const { open, written } = rationed(store, (method, { item }) => method === 'put' && item.p);
+  const send = (instance, keys) => publish(instance, keyed(keys, { timeMs: START_MS }));
+  for (const prefix of 'ab') await send(open(0), names(prefix, 100));
+
+  for (let round = 0; round < 4; round++)
+    await whileClockRuns(store, send(open(50), ['c']).catch(String));
+
+  expect(written).toHaveLength(200);
+  expect(await store.log.tail(STREAM)).toMatchObject({ next: 201 });
+});
+
+test('an express flush deletes each item once', async () => {
+  const store = openMemoryAws();
+  await createStream(store, { storage_class: 'express' });
+  for (const body of names('m', 96))
+    await publish(store, append(batchOf(body), { timeMs: START_MS }));
+  const { open, written } = rationed(store, (method) => method === 'deleteMany');
+
+  for (const ration of [32, 96]) {
+    await store.clock.advance(600_000);
+    await open(ration).maintenance.run(signal);
+  }
+
+  expect(written).toHaveLength(96);
+  expect(store.table.items().filter(({ k }) => k.S.startsWith('Z'))).toEqual([]);
+});
+
+test('a release of delayed messages deletes each item once', async () => {
+  const store = openMemoryAws();
+  await createStream(store);
+  for (const body of names('m', 24)) {
+    const { batch, delays } = holding({ body, dueMs: 5_000 });
+    await publish(store, append(batch, { delays }));
+  }
+  const { open, written } = rationed(store, (method) => method === 'deleteMany');
+
+  for (let round = 0; round < 3; round++) {
+    const instance = open(12);
+    await releaseAt(instance, 9_000);
+    // Another process takes over only a plan that it has seen without progress.
+    await store.clock.advance(2_000);
+    await releaseAt(instance, 9_000);
+  }
+
+  expect([written.length, new Set(written.map(({ s }) => s)).size]).toEqual([24, 24]);
+  expect(await bodiesIn(store, STREAM)).toEqual(names('m', 24));
+});
+
+async function receiveThrottled(settings, times) {
+  const sent = [];
+  let isReceiving = false;
+  const table = interceptTable(createMemoryTable(), async ({ method, args: [request] }, send) => {
+    if (isReceiving && method === 'update' && request.key.s === 'h')
+      if (sent.push(request.isPerishable) <= times) throw unavailableError('throttled');
+    return await send();
+  });
+  const aws = { table, objects: createMemoryObjects(), throttledMs: () => api.clock.elapsedMs() };
+  const api = createApi({ store: 'aws', aws });
+  onTestFinished(() => api.close());
+  await publishMany(api, 2, String);
+  await declareGroup(api, settings);
+  isReceiving = true;
+  const { status } = await whileClockRuns(api, askFor(api));
+  return { status, sent, tookMs: api.clock.nowMs() - START_MS };
+}
+
+test.for([{ fairness: 'key' }, { ordering: 'key' }])(
+  'with %j, a throttled claim is planned again instead of being sent again',
+  async (settings) => {
+    expect(await receiveThrottled(settings, 2)).toMatchObject({
+      status: 200,
+      sent: [true, true, true],
+    });
+  },
+);
+
+test('a receive that stays throttled fails within the 29 s of a gateway', async () => {
+  const { status, tookMs } = await receiveThrottled({ ordering: 'key' }, Number.POSITIVE_INFINITY);
+  expect(status).toBe(503);
+  expect(tookMs).toBeLessThan(29_000);
+});
