@@ -39,6 +39,7 @@ test.for(['accounts', "-it's $HOME"])(
     await stream.publish(
       [
         { key: 'a"da', text: '1' },
+        { key: 'a"da', text: 'waits' },
         { key: 'bob', text: '2' },
       ],
       { create: true },
@@ -47,7 +48,7 @@ test.for(['accounts', "-it's $HOME"])(
     await hold(group);
 
     const { code, out, err } = await runCli(`status --check --url ${url}`);
-    expect(out).toMatch(/ group +held .* held by 2 dead messages\n/);
+    expect(out).toMatch(/ group +held +1 .* held by 2 dead messages\n/);
     expect(out).toContain('is held at offset 0, key "a\\"da": unknown\\ntype\n');
     expect([code, err]).toEqual([1, `varve: held: ${name}/my balances\n`]);
     expect(await varve.service.metrics()).toMatch(/^varve_group_held\{.*\} 2$/m);
@@ -56,7 +57,7 @@ test.for(['accounts', "-it's $HOME"])(
     expect(out).toContain(held.redrive);
     await runPrinted(held.discard);
     await runPrinted(held.redrive);
-    expect(await group.describe()).toMatchObject({ dead: 0, ready: 1 });
+    expect(await group.describe()).toMatchObject({ dead: 0, ready: 1, deferred: 1 });
   },
 );
 

@@ -18,13 +18,13 @@ test.each(['ada', ' a ', 'a=b', '"a"', 'a\nb', '{'])(
   },
 );
 
-test.each([
+test.for([
   ['one sample', [0], [900], {}],
   ['new messages', [0, 200], [900, 800], { rate: 20, leftMs: 80_000 }],
   ['a growing backlog', [0, 200], [900, 950], { rate: 20 }],
   ['a late worker', [0, 0, 100], [900, 900, 800], { rate: 10, leftMs: 80_000 }],
   ['a seek backwards', [900, 0, 100], [0, 900, 800], { rate: 10, leftMs: 80_000 }],
-])('the pace of a group with %s', (_, positions, lags, pace) => {
+])('the pace of a group with %s', ([, positions, lags, pace]) => {
   const samples = positions.map((finished, at) => ({
     seconds: 10 * at,
     finished,

@@ -1,6 +1,7 @@
 /** `varve status`: the health of every group and queue, worst first. */
 import type { Command } from 'commander';
-import type { Client, GroupOptions, KeyLoad, QueueInfo, StreamInfo } from '../../client/connect.ts';
+import type { Client, KeyLoad, QueueInfo, StreamInfo } from '../../client/connect.ts';
+import type { GroupOptions } from '../../client/group.ts';
 import { printable } from '../../core/quote.ts';
 import { type LaggingConsumers, laggingConsumers } from '../../health/consumers.ts';
 import {
@@ -167,7 +168,8 @@ async function groupRow(context: Context, described: DescribedGroup) {
   const held = await firstHeld(context.client, described);
   const { name, lag, ready, inflight, dead, members } = group;
   const counts = {
-    backlog: lag.messages,
+    // The lag omits the messages that wait behind a held one.
+    backlog: lag.messages + (held ? group.deferred : 0),
     retrying: ready,
     inflight,
     dead,
