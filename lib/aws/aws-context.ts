@@ -9,7 +9,9 @@ import type { PushEvent } from '../ports/push.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
 import type { ChunkReader } from './read/chunk-reader.ts';
+import type { ReadAhead } from './read/read-ahead.ts';
 import type { RefCache } from './read/ref-cache.ts';
+import type { PackingTurns } from './segments/packing-turns.ts';
 import type { SegmentCache } from './segments/segment-cache.ts';
 import type { SegmentReader } from './segments/segment-reader.ts';
 import type { Objects } from './shared/objects.ts';
@@ -48,6 +50,10 @@ export interface AwsContext {
   readonly chunks: ChunkReader;
   readonly segments: SegmentReader;
   readonly packed: SegmentCache;
+  readonly readAhead: ReadAhead;
+  readonly packingTurns: PackingTurns;
+  /** Ends a maintenance run. */
+  readonly signal?: AbortSignal;
   readonly refCache: RefCache;
   /** The due time of the express flush that this process last scheduled, by stream id. */
   readonly scheduledFlushes: LRUCache<string, number>;

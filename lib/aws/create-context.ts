@@ -11,8 +11,10 @@ import type { Telemetry } from '../ports/telemetry.ts';
 import type { AwsContext, PackingLimits } from './aws-context.ts';
 import { scheduleSegments } from './maintenance/due-work.ts';
 import { ChunkReader } from './read/chunk-reader.ts';
+import { ReadAhead } from './read/read-ahead.ts';
 import { RefCache } from './read/ref-cache.ts';
 import { PACKING_LIMITS } from './segments/pack-segment.ts';
+import { PackingTurns } from './segments/packing-turns.ts';
 import { SegmentCache } from './segments/segment-cache.ts';
 import { SegmentReader } from './segments/segment-reader.ts';
 import type { Objects } from './shared/objects.ts';
@@ -60,10 +62,13 @@ export function createAwsContext({
 }: AwsStoreOptions): AwsContext {
   const scheduleWork = ({ streamId }: Tail) => scheduleSegments(options, streamId);
   const superStreams = new SuperStreamCache(options.table);
+  const segments = new SegmentReader(options.objects);
+  const packed = new SegmentCache();
   return {
     ...options,
     layout,
     packing,
+    packingTurns: new PackingTurns(),
     autoExpress,
     throttledMs,
     expressDecisions: recentEntries(10_000),
@@ -78,8 +83,9 @@ export function createAwsContext({
     streams: new StreamLoader({ table: options.table, superStreams, scheduleWork }),
     chunks: new ChunkReader(options, cacheBytes),
     scheduledFlushes: recentEntries(10_000),
-    segments: new SegmentReader(options.objects),
-    packed: new SegmentCache(),
+    segments,
+    packed,
+    readAhead: new ReadAhead(segments, packed),
     refCache: new RefCache(options.clock),
   };
 }

@@ -54,6 +54,8 @@ export interface ChunkRange {
   readonly bytesMax: number;
   /** A store that needs a request for each chunk returns only what it can fetch at once. */
   readonly isOneRound?: boolean;
+  /** The logical bytes that a scan still expects to search, for reading ahead. Absent if its page is small. */
+  readonly expectedBytes?: number | undefined;
 }
 
 export interface BlockRange extends ChunkRange {

@@ -162,10 +162,6 @@ function decodeParts(bits: number, inside: VarintReader, end: number): WireRecor
   return record;
 }
 
-function optionalPart(present: number, inside: VarintReader): Uint8Array | undefined {
-  return present === 0 ? undefined : part(inside);
-}
-
 function part(inside: VarintReader): Uint8Array {
   return inside.take(inside.next('part length'), 'part');
 }
@@ -242,12 +238,28 @@ function readHeaders(bits: number, reader: VarintReader): Uint8Array {
 /** Like {@link recordHeaders}, for the key. */
 export function recordKey(reader: VarintReader): Uint8Array | undefined {
   const start = reader.position;
+  const key = seekKey(reader) ? part(reader) : undefined;
+  reader.position = start;
+  return key;
+}
+
+/** Compares in place, because a view for each record would slow a search. Does not advance the reader. */
+export function recordHasKey(reader: VarintReader, key: Uint8Array): boolean {
+  const start = reader.position;
+  let isEqual = seekKey(reader) && reader.next('part length') === key.length;
+  // Keys tend to share a prefix.
+  for (let at = key.length - 1; isEqual && at >= 0; at--)
+    isEqual = reader.source[reader.position + at] === key[at];
+  reader.position = start;
+  return isEqual;
+}
+
+/** Moves from the start of a record to its key. Returns false if it has none. */
+function seekKey(reader: VarintReader): boolean {
   reader.next('record length');
   const bits = reader.byte('record form');
   if ((bits & TYPE_BITS) === NAMED_TYPE) reader.skip(reader.next('part length'), 'part');
-  const key = optionalPart(bits & KEY, reader);
-  reader.position = start;
-  return key;
+  return (bits & KEY) !== 0;
 }
 
 /** Like {@link recordHeaders}, for the routing key. */

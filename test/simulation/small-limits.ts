@@ -25,7 +25,8 @@ export const SMALL_LIMITS: readonly Patch[] = [
   // A segment then has several pieces of several blocks each, and some end inside an index item.
   member('aws/segments/pack-segment.ts', 'pieceObjectsMax', ['4096', '4']),
   member('aws/segments/pack-segment.ts', 'pieceBytes', ['24 * 1024 * 1024', '150']),
-  limit('aws/segments/pack-segment.ts', 'AHEAD_OBJECTS_MAX', ['32', '2']),
+  limit('aws/segments/pack-segment.ts', 'REFS_PER_OBJECT_MAX', ['4', '2']),
+  limit('aws/segments/segment-reader.ts', 'PREFETCHED_BYTES_MIN', ['128 * 1024', '1']),
   limit('aws/segments/pack-segment.ts', 'AHEAD_BYTES_MAX', ['4 * 1024 * 1024', '60']),
   limit('aws/segments/pack-segments.ts', 'PIECES_PER_RUN', ['4', '1']),
   limit('format/segments/segment-builder.ts', 'BLOCK_RECORD_BYTES', ['1024 * 1024', '40']),

@@ -71,7 +71,7 @@ export function createAwsMaintenance(context: AwsContext): Maintenance {
 /** The streams that each lane works on at once. Lanes run side by side, so a backlog in one delays no other. */
 const LANES = {
   flushes: 32,
-  /** Each may build a piece in memory, with 32 reads in flight. */
+  /** Each may build a piece in memory. Large pieces take turns. */
   segments: 8,
   cleanup: 32,
 } as const;
@@ -114,6 +114,7 @@ class DueRun {
     this.#signal = signal;
     this.#context = {
       ...context,
+      signal,
       table: callsUntil(context.table, signal),
       objects: callsUntil(context.objects, signal),
     };

@@ -28,6 +28,28 @@ type Loading = Promise<readonly ObjectPart[] | undefined>;
 
 type Dependencies = Stores & { readonly clock: Clock };
 
+/** The chunks are undefined if the object is missing. */
+type LoadedRef = readonly [PlacedRef, readonly StoredChunk[] | undefined];
+
+interface LoadOptions {
+  /** Bypasses the cache, so that one-time scans do not evict hot objects. */
+  readonly isOnce?: boolean;
+  readonly windowBytes?: number;
+}
+
+interface Read extends LoadOptions {
+  readonly streamId: StreamId;
+  /** An earlier bundle was missing, so express chunks are looked for in the table first. */
+  readonly isFlushLate?: boolean;
+}
+
+/** One place in the window: consecutive refs of a bundle that should be in S3, or else a single ref. */
+interface Request {
+  readonly bundle: Bundle | undefined;
+  readonly refs: [PlacedRef, ...PlacedRef[]];
+  bytes: number;
+}
+
 export class ChunkReader {
   readonly #dependencies: Dependencies;
   /** Uncached reads in flight, which the refs of a bundle share. */
@@ -41,39 +63,80 @@ export class ChunkReader {
   }
 
   /** Returns undefined if the object is missing. */
-  async load(streamId: StreamId, ref: PlacedRef): Promise<readonly StoredChunk[] | undefined> {
-    const parts = await this.#parts(
-      chunkObjectName({ streamId, ulid: ref.ulid }),
-      ref.bytes,
-      (name) =>
-        ref.isExpress
-          ? this.#readExpress(streamId, ref, (bundle) => this.#parts(bundle, ref.bytes))
-          : this.#read(name),
-    );
-    return parts && placeParts(parts, ref);
+  load(streamId: StreamId, ref: PlacedRef): Promise<readonly StoredChunk[] | undefined> {
+    return this.#loadRef({ streamId }, ref);
   }
 
-  /** {@link load} for each ref, concurrently and in order. */
-  loadAll(
+  /** {@link load} without the cache. */
+  loadOnce(streamId: StreamId, ref: PlacedRef): Promise<readonly StoredChunk[] | undefined> {
+    return this.#loadRef({ streamId, isOnce: true }, ref);
+  }
+
+  /**
+   * {@link load} for each ref, concurrently and in order. Flushes also work in order, so from the first missing bundle
+   * on, each ref takes its own place in the window. That bounds the table reads.
+   */
+  async *loadAll(
     streamId: StreamId,
     refs: readonly PlacedRef[],
-  ): AsyncGenerator<readonly [PlacedRef, readonly StoredChunk[] | undefined]> {
-    return this.#window.load(refs, (ref) => this.load(streamId, ref));
-  }
-
-  /** Bypasses the cache, so that one-time scans do not evict hot objects. */
-  async loadOnce(streamId: StreamId, ref: PlacedRef): Promise<readonly StoredChunk[] | undefined> {
-    const parts = await (ref.isExpress
-      ? this.#readExpress(streamId, ref, (bundle) => this.#readShared(bundle))
-      : this.#read(chunkObjectName({ streamId, ulid: ref.ulid })));
-    return parts && placeParts(parts, ref);
+    options: LoadOptions = {},
+  ): AsyncGenerator<LoadedRef> {
+    const read = { ...options, streamId };
+    const requests = this.#requestsFor(read, refs);
+    const send = (request: Request) => this.#send(read, request);
+    let count = 0;
+    for await (const [, loaded] of this.#window.load(requests, send, read.windowBytes)) {
+      if (loaded === undefined) break;
+      yield* loaded;
+      count += loaded.length;
+    }
+    const loadLate = (ref: PlacedRef) => this.#loadRef({ ...read, isFlushLate: true }, ref);
+    yield* this.#window.load(refs.slice(count), loadLate, read.windowBytes);
   }
 
   /** Caches this process's own writes for its live readers. */
   keep(streamId: StreamId, { ulid }: TailRef, parts: readonly ObjectPart[]): void {
-    // Copy, because a view would retain the whole request buffer.
-    const own = parts.map((part) => ({ ...part, records: new Uint8Array(part.records) }));
+    const own = parts.map(copyPart);
     this.#store(chunkObjectName({ streamId, ulid }), Promise.resolve(own), own);
+  }
+
+  #requestsFor({ streamId, isOnce }: Read, refs: readonly PlacedRef[]): readonly Request[] {
+    const isCached = ({ ulid }: PlacedRef) =>
+      !isOnce && this.#recent.has(chunkObjectName({ streamId, ulid }));
+    const requests: Request[] = [];
+    for (const ref of refs) {
+      const last = requests.at(-1);
+      if (last?.bundle !== undefined && last.bundle === ref.bundle) {
+        last.refs.push(ref);
+        last.bytes += ref.bytes;
+      } else {
+        const bundle = this.#isFlushDue(ref) && !isCached(ref) ? ref.bundle : undefined;
+        requests.push({ bundle, refs: [ref], bytes: ref.bytes });
+      }
+    }
+    return requests;
+  }
+
+  /** Returns undefined if the request's bundle is missing. */
+  async #send(
+    read: Read,
+    { bundle, refs, bytes }: Request,
+  ): Promise<readonly LoadedRef[] | undefined> {
+    if (bundle === undefined) return [[refs[0], await this.#loadRef(read, refs[0])]];
+    const parts = await this.#readBundle(read, bundle, bytes);
+    return parts && refs.map((ref) => [ref, placeParts(partsOfRef(parts, bundle, ref), ref)]);
+  }
+
+  async #loadRef(read: Read, ref: PlacedRef): Promise<readonly StoredChunk[] | undefined> {
+    const name = chunkObjectName({ streamId: read.streamId, ulid: ref.ulid });
+    const load = () => (ref.isExpress ? this.#readExpress(read, ref) : this.#read(name));
+    const parts = await (read.isOnce ? load() : this.#parts(name, ref.bytes, load));
+    return parts && placeParts(parts, ref);
+  }
+
+  /** Such a chunk has most likely moved to its bundle already. */
+  #isFlushDue({ bundle, ulid }: PlacedRef): boolean {
+    return bundle !== undefined && this.#dependencies.clock.nowMs() > flushDueMs(ulid);
   }
 
   #parts(name: string, bytes: number, read = (object: string) => this.#read(object)): Loading {
@@ -103,7 +166,9 @@ export class ChunkReader {
     return bytes && decodeParts(bytes, `object ${name}`);
   }
 
-  #readShared(name: string): Loading {
+  #readBundle({ streamId, isOnce }: Read, bundle: Bundle, bytes: number): Loading {
+    const name = bundleName(streamId, bundle);
+    if (!isOnce) return this.#parts(name, bytes);
     const loading =
       this.#bundles.get(name) ?? this.#read(name).finally(() => this.#bundles.delete(name));
     this.#bundles.set(name, loading);
@@ -111,18 +176,14 @@ export class ChunkReader {
   }
 
   /** Reads the item and then the bundle, the direction in which chunks move (PROTOCOL R26). */
-  async #readExpress(
-    streamId: StreamId,
-    ref: PlacedRef,
-    readBundle: (name: string) => Loading,
-  ): Loading {
-    const { table, clock } = this.#dependencies;
+  async #readExpress(read: Read, ref: PlacedRef): Loading {
+    const { streamId, isFlushLate } = read;
+    const { table } = this.#dependencies;
     const fromBundle = async (bundle: Bundle | undefined) => {
-      const parts = bundle && (await readBundle(bundleName(streamId, bundle)));
-      return parts && partsOfRef(parts, bundle, ref);
+      const parts = bundle && (await this.#readBundle(read, bundle, ref.bytes));
+      return parts && partsOfRef(parts, bundle, ref).map(copyPart);
     };
-    // An old chunk has most likely moved already.
-    const flushed = clock.nowMs() > flushDueMs(ref.ulid) && (await fromBundle(ref.bundle));
+    const flushed = !isFlushLate && this.#isFlushDue(ref) && (await fromBundle(ref.bundle));
     if (flushed) return flushed;
     const key = expressKey(streamId, ref.ulid);
     const item = await table.get(key);
@@ -143,18 +204,20 @@ function decodeParts(bytes: Uint8Array, label: string): readonly ObjectPart[] {
   }
 }
 
-/** Copies the records, because a cached view would retain the whole bundle. */
+/** A cached view would retain the whole bundle or request buffer. */
+function copyPart(part: ObjectPart): ObjectPart {
+  return { ...part, records: new Uint8Array(part.records) };
+}
+
 function partsOfRef(
   parts: readonly ObjectPart[],
   bundle: Bundle,
   ref: PlacedRef,
 ): readonly ObjectPart[] {
   let end = bundle.base;
-  return parts.flatMap((part) => {
+  return parts.filter((part) => {
     end += part.count;
-    return ref.base < end && end <= ref.end
-      ? { ...part, records: new Uint8Array(part.records) }
-      : [];
+    return ref.base < end && end <= ref.end;
   });
 }
 

@@ -3,6 +3,7 @@
  * and otherwise in chunk objects.
  */
 import type { AwsContext } from '../aws-context.ts';
+import { REFS_PER_INDEX_ITEM } from '../publish/spill-refs.ts';
 import type { PlacedPiece, SealedSegment } from '../segments/segment-item.ts';
 import { sealedFrom, segmentHolding } from '../segments/stream-segments.ts';
 import { type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
@@ -94,6 +95,8 @@ interface RefRange {
 
 /** Nine items of 414 bytes fit in one read unit. */
 const ITEMS_PER_PAGE = 9;
+/** Covers a page of 1 MiB in single messages of 256 B. */
+const ITEMS_PER_PAGE_MAX = 256;
 
 type Context = Pick<AwsContext, 'table' | 'refCache'>;
 
@@ -121,15 +124,24 @@ async function findRefs(
 }
 
 /** Lazy, because the first index item usually covers the whole page. */
-async function* refsOf({ table, refCache }: Context, tail: Tail, { from, end }: RefRange) {
+async function* refsOf({ table, refCache }: Context, tail: Tail, wanted: RefRange) {
+  const { from, end } = wanted;
   const { streamId, base } = tail;
   if (from < base) {
     const cached = refCache.holding(streamId, from);
     const refs = cached ?? (await refsBefore(table, streamId, from));
     if (cached === undefined) refCache.keep(streamId, refs);
     yield* refs;
-    const range = { from: from + 1, end: Math.min(base, end), pageSize: ITEMS_PER_PAGE };
+    const range = { from: from + 1, end: Math.min(base, end), pageSize: itemsFor(wanted, refs) };
     yield* indexRefs(table, streamId, range);
   }
   yield* placeRefs(tail, tail.refs);
+}
+
+/** The index items that a read needs if its refs are like those of one item. */
+function itemsFor({ bytesMax, refsMax }: RefRange, sample: readonly PlacedRef[]): number {
+  const sampleBytes = sample.reduce((sum, { bytes }) => sum + bytes, 1);
+  const refs = Math.min((sample.length * bytesMax) / sampleBytes, refsMax ?? Infinity);
+  const items = Math.ceil(refs / Math.max(sample.length, REFS_PER_INDEX_ITEM));
+  return items > ITEMS_PER_PAGE ? Math.min(items, ITEMS_PER_PAGE_MAX) : ITEMS_PER_PAGE;
 }

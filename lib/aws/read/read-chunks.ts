@@ -4,7 +4,7 @@
  * new enough to still appear. Corrupt data is an error until an operator skips it.
  */
 import type { MessageFilter } from '../../core/filter/filter.ts';
-import { offset, type StreamId } from '../../core/log/ids.ts';
+import { offset } from '../../core/log/ids.ts';
 import { chunkObjectName, segmentObjectName } from '../../format/object-key.ts';
 import { type BlockFilter, createBlockFilter } from '../../format/segments/block-filter.ts';
 import type { OffsetRange } from '../../format/segments/segment-damage.ts';
@@ -36,8 +36,6 @@ import { loadSkipped } from './skipped-ranges.ts';
 const SKIPS_MAX = 64;
 
 const ATTEMPTS_MAX = 3;
-/** Each is one request of a few KiB. */
-const INDEXES_AHEAD = 8;
 const ROUND_OBJECTS = 64;
 
 export async function readChunks(
@@ -114,7 +112,9 @@ async function readStored(
     const tail = await tailFor(context, range, attempt);
     if (tail === undefined || range.from < tail.first) return page;
 
-    const missing = await fillPage(context, tail, page);
+    const missing = await fillPage(context, tail, page).finally(() =>
+      context.readAhead.release(page),
+    );
     if (page.next > range.from) return page;
     if (missing === undefined)
       return range.from < Math.min(range.end, tail.next) ? undefined : page;
@@ -187,10 +187,11 @@ async function addPiece(
   page: ChunkPage<BlockFilter>,
   piece: PlacedPiece,
 ): Promise<Missing | undefined> {
-  const { segments, packed } = context;
+  const { segments, packed, readAhead } = context;
   const { streamId } = page.range;
-  if (page.skips > 0) readAhead(context, streamId, piece);
-  const read = await segments.read(streamId, piece, { ...page.rest(), filter: page.filter });
+  const reading = segments.read(streamId, piece, { ...page.rest(), filter: page.filter });
+  readAhead.advance(page);
+  const read = await reading;
   if (read === undefined) {
     // The next attempt determines whether it was dropped or lost.
     // The eviction is defensive: only pieces of dropped segments are deleted, and the next read detects the drop.
@@ -201,18 +202,6 @@ async function addPiece(
   for (const chunk of read.chunks) page.add(chunk);
   page.skipTo(read.end);
   return undefined;
-}
-
-/** A filter that skips one piece usually skips many, so prefetch their indexes. */
-function readAhead({ segments, packed }: AwsContext, streamId: StreamId, piece: PlacedPiece): void {
-  let { end } = piece;
-  for (let count = 0; count < INDEXES_AHEAD; count++) {
-    const next = packed.holding(streamId, end)?.pieces.find(({ base }) => base === end);
-    if (next === undefined) return;
-    // The read that needs the index reports any error.
-    segments.index(streamId, next).catch(() => {});
-    end = next.end;
-  }
 }
 
 function lostMessages(

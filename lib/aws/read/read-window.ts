@@ -19,14 +19,15 @@ export class ReadWindow {
   async *load<Ref extends { readonly bytes: number }, Loaded>(
     refs: readonly Ref[],
     request: (ref: Ref) => Promise<Loaded>,
+    bytesMax: number = WINDOW_BYTES,
   ): AsyncGenerator<readonly [Ref, Loaded]> {
-    const started: Promise<Loaded>[] = [];
+    const started: (Promise<Loaded> | undefined)[] = [];
     let open = 0;
     /** Requested and not yet yielded. */
     let bytes = 0;
     let isEnded = false;
     const hasRoom = (ref: Ref) =>
-      (bytes === 0 || bytes + ref.bytes <= WINDOW_BYTES) &&
+      (bytes === 0 || bytes + ref.bytes <= bytesMax) &&
       (open < SHARE_OBJECTS || this.#open < WINDOW_OBJECTS);
     const release = () => {
       open--;
@@ -51,6 +52,8 @@ export class ReadWindow {
       for (const [at, ref] of refs.entries()) {
         const loading = started[at];
         assert(loading !== undefined, 'the window has not reached the next object');
+        // Otherwise a packer would hold all of its input.
+        started[at] = undefined;
         yield [ref, await loading];
         bytes -= ref.bytes;
         fill();

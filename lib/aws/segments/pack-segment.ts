@@ -6,8 +6,7 @@ import type { StreamId } from '../../core/log/ids.ts';
 import { segmentObjectName } from '../../format/object-key.ts';
 import { SegmentBuilder } from '../../format/segments/segment-builder.ts';
 import type { Ulid } from '../../format/ulid.ts';
-import type { StoredChunk } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import type { AwsContext, PackingLimits } from '../aws-context.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
 import { bytesValue, listValue, numberValue } from '../shared/attribute.ts';
@@ -17,6 +16,7 @@ import type { PlacedRef } from '../streams/placed-refs.ts';
 import { refsOfRange } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { GrowingBytes } from './growing-bytes.ts';
+import type { PieceSize } from './packing-turns.ts';
 import { packedEnd, pieceValue, type SealedSegment, segmentKey } from './segment-item.ts';
 
 export const PACKING_LIMITS: PackingLimits = {
@@ -27,8 +27,11 @@ export const PACKING_LIMITS: PackingLimits = {
 };
 /** Headroom for the last object and the index. */
 const LAST_BLOCKS_BYTES = 8 * 1024 * 1024;
-/** Prefetch limits, low enough not to starve other requests. */
-const AHEAD_OBJECTS_MAX = 32;
+/** Bounds the refs in memory when a piece's objects are bundles. */
+const REFS_PER_OBJECT_MAX = 4;
+/** The index items of a full piece of plain objects. */
+const ITEMS_PER_PAGE = 256;
+/** A piece that ends at its byte limit has read this much in vain. */
 const AHEAD_BYTES_MAX = 4 * 1024 * 1024;
 
 export type PackOutcome =
@@ -40,11 +43,20 @@ export type PackOutcome =
 /** Packs the segment's next piece. */
 export async function packPiece(
   context: AwsContext,
-  { tail: { streamId, horizon } }: CachedStream,
+  stream: CachedStream,
   segment: SealedSegment,
 ): Promise<PackOutcome> {
+  const { refs, size } = await planPiece(context, stream.tail.streamId, segment);
+  return await context.packingTurns.run(size, () => packRefs(context, stream, { segment, refs }));
+}
+
+async function packRefs(
+  context: AwsContext,
+  { tail: { streamId, horizon } }: CachedStream,
+  { segment, refs }: { readonly segment: SealedSegment; readonly refs: readonly PlacedRef[] },
+): Promise<PackOutcome> {
   const from = packedEnd(segment);
-  const built = await buildPiece(context, streamId, { from, end: segment.end });
+  const built = await buildPiece(context, streamId, { from, refs });
   if (built.kind === 'incomplete') return built;
   const { bytes, indexStart, end } = built;
   // The fence never passes the horizon, so this id is above both.
@@ -67,75 +79,50 @@ type Built =
 async function buildPiece(
   context: AwsContext,
   streamId: StreamId,
-  range: { readonly from: number; readonly end: number },
+  { from, refs }: { readonly from: number; readonly refs: readonly PlacedRef[] },
 ): Promise<Built> {
-  const builder = new SegmentBuilder(range.from);
+  context.signal?.throwIfAborted();
+  const builder = new SegmentBuilder(from);
   const object = new GrowingBytes(context.packing.pieceBytes + LAST_BLOCKS_BYTES);
-  let end = range.from;
-  for await (const { ref, chunks } of chunksOf(context, streamId, range)) {
-    // Defensive: a chunk is missing only if another process packed it, or the segment and its item were dropped.
-    if (chunks === undefined) return { kind: 'incomplete', at: ref.base };
-    for (const chunk of chunks) object.add(builder.add(chunk));
-    end = ref.end;
-    if (builder.encodedBytes >= context.packing.pieceBytes) break;
+  let end = from;
+  const options = { isOnce: true, windowBytes: AHEAD_BYTES_MAX };
+  try {
+    for await (const [ref, chunks] of context.chunks.loadAll(streamId, refs, options)) {
+      context.signal?.throwIfAborted();
+      // Defensive: a chunk is missing only if another process packed it, or the segment and its item were dropped.
+      if (chunks === undefined) return { kind: 'incomplete', at: end };
+      for (const chunk of chunks) object.add(builder.add(chunk));
+      end = ref.end;
+      if (builder.encodedBytes >= context.packing.pieceBytes) break;
+    }
+  } catch (error) {
+    // A corrupt object counts as missing, so that it does not fail the whole task.
+    if (!isCorrupt(error)) throw error;
+    context.telemetry.error('segment_not_packed', { stream_id: streamId, error });
+    return { kind: 'incomplete', at: end };
   }
-  if (end === range.from) return { kind: 'incomplete', at: end };
+  if (end === from) return { kind: 'incomplete', at: end };
   const { rest, indexStart } = builder.finish();
   object.add(rest);
   return { kind: 'built', bytes: object.bytes(), indexStart, end };
 }
 
-interface LoadedRef {
-  readonly ref: PlacedRef;
-  readonly chunks: readonly StoredChunk[] | undefined;
-}
-
-/** Yields in order while prefetching. */
-async function* chunksOf(
-  context: AwsContext,
+/** The refs of a bundle count as one object. */
+async function planPiece(
+  { table, packing: { pieceObjectsMax, pieceBytes } }: AwsContext,
   streamId: StreamId,
-  range: { readonly from: number; readonly end: number },
-): AsyncGenerator<LoadedRef> {
-  const { table, packing } = context;
-  const ahead: { readonly ref: PlacedRef; readonly loading: Promise<LoadedRef> }[] = [];
-  let aheadBytes = 0;
+  segment: SealedSegment,
+): Promise<{ readonly refs: readonly PlacedRef[]; readonly size: PieceSize }> {
+  const range = { from: packedEnd(segment), end: segment.end, pageSize: ITEMS_PER_PAGE };
+  const refs: PlacedRef[] = [];
   let objects = 0;
-  const take = async () => {
-    const first = ahead.shift();
-    aheadBytes -= first?.ref.bytes ?? 0;
-    return await first?.loading;
-  };
   for await (const ref of refsOfRange(table, streamId, range)) {
-    if (++objects > packing.pieceObjectsMax) break;
-    while (
-      ahead.length >= AHEAD_OBJECTS_MAX ||
-      (ahead.length > 0 && aheadBytes + ref.bytes > AHEAD_BYTES_MAX)
-    ) {
-      const loaded = await take();
-      if (loaded !== undefined) yield loaded;
-    }
-    const loading = loadRef(context, streamId, ref);
-    // Prefetches are abandoned if the consumer stops early.
-    loading.catch(() => {});
-    ahead.push({ ref, loading });
-    aheadBytes += ref.bytes;
+    refs.push(ref);
+    if (ref.end === (ref.bundle ?? ref).end) objects++;
+    if (objects >= pieceObjectsMax || refs.length >= REFS_PER_OBJECT_MAX * pieceObjectsMax) break;
   }
-  for (let loaded = await take(); loaded !== undefined; loaded = await take()) yield loaded;
-}
-
-/** Treats a corrupt object as missing, so that it does not fail the whole task. */
-async function loadRef(
-  { chunks: reader, telemetry }: AwsContext,
-  streamId: StreamId,
-  ref: PlacedRef,
-): Promise<LoadedRef> {
-  try {
-    return { ref, chunks: await reader.loadOnce(streamId, ref) };
-  } catch (error) {
-    if (!(error instanceof StoreError) || error.kind !== 'corrupt') throw error;
-    telemetry.error('segment_not_packed', { stream_id: streamId, error });
-    return { ref, chunks: undefined };
-  }
+  const bytes = refs.reduce((sum, ref) => sum + ref.bytes, 0);
+  return { refs, size: { objects: objects / pieceObjectsMax, bytes: bytes / pieceBytes } };
 }
 
 interface NewPiece {

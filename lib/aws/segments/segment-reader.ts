@@ -30,6 +30,8 @@ const BLOCK_BYTES_MAX = 32 * 1024 * 1024;
 const ENTRY_BYTES = 2048;
 /** Per request. */
 const RANGE_BYTES_MAX = 8 * 1024 * 1024;
+/** A prefetched block counts as at least this, which bounds the requests and the decoded size of tiny messages. */
+const PREFETCHED_BYTES_MIN = 128 * 1024;
 
 export interface PieceRange {
   /** Within the piece. */
@@ -81,6 +83,24 @@ export class SegmentReader {
     const { needed, end } = neededBlocks(index, range);
     const blocks = await this.#load(of, needed);
     return blocks && { chunks: blocks.flat(), end };
+  }
+
+  /**
+   * Starts to cache the blocks that {@link read} needs, and waits only for the index. Returns how much of `bytesMax`
+   * they take, or undefined if the object is missing.
+   */
+  async prefetch(
+    streamId: StreamId,
+    piece: PlacedPiece,
+    range: PieceRange,
+  ): Promise<number | undefined> {
+    const of = named(streamId, piece);
+    const index = await this.#index(of);
+    if (index === undefined) return undefined;
+    const { needed, bytes } = neededBlocks(index, range, PREFETCHED_BYTES_MIN);
+    // Failures are not cached, so the read that needs a block reports them.
+    this.#load(of, needed).catch(() => {});
+    return bytes;
   }
 
   /** One uncached ranged GET. Returns none if the object is missing. */
@@ -160,7 +180,7 @@ function keyOf({ name }: NamedPiece, { base }: SegmentBlock): string {
   return `${name} ${base}`;
 }
 
-function neededBlocks({ blocks }: SegmentIndex, range: PieceRange) {
+function neededBlocks({ blocks }: SegmentIndex, range: PieceRange, blockBytesMin = 0) {
   const { from, end, bytesMax, filter } = range;
   const needed: SegmentBlock[] = [];
   let [bytes, reached] = [0, from];
@@ -171,10 +191,10 @@ function neededBlocks({ blocks }: SegmentIndex, range: PieceRange) {
     if (filter?.(block.summary) === false) continue;
     // Prorate a partial first block by message count.
     const share = (block.end - Math.max(block.base, from)) / (block.end - block.base);
-    bytes += block.bytes * share;
+    bytes += Math.max(block.bytes * share, blockBytesMin);
     needed.push(block);
   }
-  return { needed, end: reached };
+  return { needed, bytes, end: reached };
 }
 
 function uncachedFrom(

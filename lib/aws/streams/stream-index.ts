@@ -98,8 +98,9 @@ export async function* indexRefs(
 export async function* refsOfRange(
   table: Table,
   streamId: StreamId,
-  { from, end }: IndexRange,
+  range: IndexRange,
 ): AsyncGenerator<PlacedRef> {
+  const { from, end } = range;
   let expected = from;
   for (const ref of await refsBefore(table, streamId, from)) {
     if (ref.base < from || ref.base >= end) continue;
@@ -107,7 +108,7 @@ export async function* refsOfRange(
     yield ref;
     expected = ref.end;
   }
-  yield* contiguousRefs(table, streamId, { from: expected, end });
+  yield* contiguousRefs(table, streamId, { ...range, from: expected });
 }
 
 /** Like {@link indexRefs}, but stops at the first gap. */

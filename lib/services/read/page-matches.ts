@@ -31,6 +31,11 @@ export class MatchCollector {
     return this.#next;
   }
 
+  /** How full the page is, from 0 to 1. */
+  get filled(): number {
+    return Math.max(this.#count / this.#bounds.limit, this.#bytes / this.#bounds.bytesMax);
+  }
+
   /** Returns the reason that the page ended, or undefined if scanning should continue. */
   add({ chunks, end }: ScannedChunks): Slices['ended'] | undefined {
     for (const chunk of chunks) {

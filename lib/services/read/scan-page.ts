@@ -8,7 +8,7 @@ import { type Offset, offset } from '../../core/log/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ChunkRange, LogStore, ScannedChunks } from '../../ports/log-store.ts';
 import { LostMessages } from '../../ports/store-error.ts';
-import { recordHeaders, recordKey } from '../../wire/record.ts';
+import { recordHasKey, recordHeaders } from '../../wire/record.ts';
 import { withoutBlindCopies } from '../exchanges/blind-copies.ts';
 import { MatchCollector, type RecordMatcher } from './page-matches.ts';
 import type { Slices } from './page-slices.ts';
@@ -29,6 +29,8 @@ const ROUND_BYTES_MAX = 1 * MIB;
 const ROUND_MS_MAX = 10;
 /** Small pages start with a small read, because the next message may already match. */
 const ROUND_BYTES_MIN = 64 * KIB;
+/** A page within either limit can end at any moment, so reading ahead would waste requests. */
+const SMALL_PAGE = { limit: 100, bytesMax: 64 * KIB };
 
 export interface Filtering {
   readonly filter: MessageFilter;
@@ -48,9 +50,8 @@ export function createScan(filtering: Filtering, clock: Clock, signal: AbortSign
   const { filter } = filtering;
   const isWanted = createMatcher(filter);
   const key = filter.key === undefined ? undefined : Buffer.from(filter.key);
-  const hasKey = (own: Uint8Array | undefined) => own !== undefined && key?.equals(own) === true;
   const matches: RecordMatcher = (reader) =>
-    (key === undefined || hasKey(recordKey(reader))) && isWanted(recordHeaders(reader));
+    (key === undefined || recordHasKey(reader, key)) && isWanted(recordHeaders(reader));
   return { filter, matches, takeTurn: () => filtering.takeTurn(), clock, signal };
 }
 
@@ -85,7 +86,8 @@ async function collect(
   let bytes = 0;
   for (let rounds = 0; rounds < SCAN_ROUNDS_MAX && bytes < SCAN_BYTES_MAX; rounds++) {
     if (rounds > 0 && !(await shouldContinue(scan, endMs))) break;
-    const range = { streamId, from: offset(page.next), end, bytesMax };
+    const expectedBytes = expectedBytesOf(request, bytes, page.filled);
+    const range = { streamId, from: offset(page.next), end, bytesMax, expectedBytes };
     const found = await scanRound(log, range, scan.filter);
     if (found === undefined || found instanceof LostMessages) {
       return page.next > from ? page.finish('scan') : found;
@@ -97,6 +99,16 @@ async function collect(
     bytesMax = nextRoundBytes(bytesMax, scan.clock.elapsedMs() - startMs);
   }
   return page.finish('scan');
+}
+
+/** Extrapolates from the matches so far, as if there was at least one. */
+function expectedBytesOf(
+  { limit, bytesMax }: PageRequest,
+  scannedBytes: number,
+  filled: number,
+): number | undefined {
+  if (limit <= SMALL_PAGE.limit || bytesMax <= SMALL_PAGE.bytesMax) return undefined;
+  return Math.min(scannedBytes / Math.max(filled, 1 / limit), SCAN_BYTES_MAX) - scannedBytes;
 }
 
 async function shouldContinue({ takeTurn, signal, clock }: Scan, endMs: number): Promise<boolean> {

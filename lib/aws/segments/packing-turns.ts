@@ -1,0 +1,33 @@
+/**
+ * Makes the large pieces of a process take turns. Eight at once would share the read window and the CPU, so that a run
+ * could end before any of them is stored, and they would need most of a function's memory.
+ */
+import { Slots } from '../shared/slots.ts';
+
+const SLOTS = 8;
+/** From half of the object limit on, no further piece starts. Each request costs milliseconds of CPU time. */
+const SLOTS_FOR_OBJECTS = 2 * SLOTS;
+/** Three pieces at their byte limit are in memory at once. */
+const SLOTS_FOR_BYTES = 3;
+
+/** A piece's input, as fractions of its limits. */
+export interface PieceSize {
+  readonly objects: number;
+  readonly bytes: number;
+}
+
+export class PackingTurns {
+  readonly #slots = new Slots(SLOTS);
+
+  /** A small piece never waits. */
+  async run<Result>({ objects, bytes }: PieceSize, pack: () => Promise<Result>): Promise<Result> {
+    const weight = Math.ceil(
+      Math.max(SLOTS_FOR_OBJECTS * objects, SLOTS_FOR_BYTES * Math.min(bytes, 1)),
+    );
+    if (weight <= 1) return await pack();
+    // A rejection inside the slots would fail every later piece.
+    const [outcome] = await this.#slots.run(() => Promise.allSettled([pack()]), weight);
+    if (outcome.status === 'rejected') throw outcome.reason;
+    return outcome.value;
+  }
+}
