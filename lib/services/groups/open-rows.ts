@@ -63,10 +63,11 @@ export class OpenRows {
     // Settling a claim of rows moves the other messages in its rows. Missing one would break the order of its key.
     const isAtomic =
       entry.settings.ordering === 'key' && [...state.claims.values()].some(({ ofRows }) => ofRows);
-    const rows = await allRows(this.#groups, rowSource({ entry, state }), {
-      kind: 'open',
-      isAtomic,
-    });
+    // Every refill of a line changes the rows version, and a rival claim often wins during the read.
+    const hasNone = state.turns !== undefined && state.totals.openRows === 0 && !state.needsRecount;
+    const rows = hasNone
+      ? []
+      : await allRows(this.#groups, rowSource({ entry, state }), { kind: 'open', isAtomic });
     this.#cached.set(entry.groupId, { epoch, rowsVersion, rows });
     return rows;
   }

@@ -1,5 +1,5 @@
 /** Work that a throttled table interrupts continues where it stopped, and pays for no write twice (PROTOCOL R35). */
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { append, createStream, publish, STREAM } from '../../contract/contract-steps.ts';
 import { bodiesIn, holding, releaseAt } from '../../contract/delayed/timer-steps.ts';
@@ -124,4 +124,17 @@ test('a receive that stays throttled fails within the 29 s of a gateway', async 
   const { status, tookMs } = await receiveThrottled({ ordering: 'key' }, Number.POSITIVE_INFINITY);
   expect(status).toBe(503);
   expect(tookMs).toBeLessThan(29_000);
+});
+
+test('a fair receive on another instance reads no open rows if the root counts none', async () => {
+  const aws = { table: createMemoryTable(), objects: createMemoryObjects() };
+  const [first, second] = [0, 1].map(() => createApi({ store: 'aws', aws }));
+  onTestFinished(() => Promise.all([first.close(), second.close()]));
+  await publishMany(first, 4, String);
+  await declareGroup(first, { fairness: 'key' });
+  await askFor(first, { max: 1 });
+  const rows = vi.spyOn(second.components.groups, 'rows');
+
+  expect((await askFor(second, { max: 1 })).json().messages).toHaveLength(1);
+  expect(rows).not.toHaveBeenCalled();
 });

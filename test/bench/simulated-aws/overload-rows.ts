@@ -33,6 +33,7 @@ export const LOADS = {
   'keyed publishes': { isKeyed: true },
   'express publishes': { stream: { storage_class: 'express' } },
   'keyed express publishes': { stream: { storage_class: 'express' }, isKeyed: true },
+  'keyed publishes with auto_express all': { autoExpress: 'all', isKeyed: true },
   'delayed publishes': { isDelayed: true },
   'keyed delayed publishes': { isDelayed: true, isKeyed: true },
   'a busy queue': { queue: {}, isKeyed: true },
@@ -45,7 +46,7 @@ export const OVERLOAD_ROWS = Object.fromEntries(
   Object.entries(LOADS).map(([name, load]) => [
     `after a spike: ${name}`,
     async ({ seed }) => {
-      const stage = createStage(seed);
+      const stage = createStage(seed, { autoExpress: load.autoExpress });
       const minutes = await stage.run(runSpike(stage, load, { seed, rate: 5 }));
       stage.figures();
       return {
