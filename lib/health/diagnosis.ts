@@ -153,7 +153,7 @@ export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Fin
   const progress = diagnose({
     dead,
     isHeld: isHeld(group),
-    unfinished: lag.messages + ready,
+    unfinished: lag.messages + ready + group.deferred,
     members: members.length + inflight,
     oldestMs: Math.max(now - oldest, lag.ms),
     // A retry that waits for its backoff is no stall.

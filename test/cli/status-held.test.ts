@@ -61,6 +61,18 @@ test.for(['accounts', "-it's $HOME"])(
   },
 );
 
+test('messages that waited behind a discarded one are still a backlog', async ({ url, varve }) => {
+  const group = varve.stream('s').group('g');
+  await varve.stream('s').publish([{ text: '1' }, { text: '2' }], { create: true });
+  await group.declare({ ordering: 'stream', onFailure: 'hold' });
+  const claim = await group.receive({ member: 'm', keepsOrder: true });
+  await claim.nack(claim.messages.slice(0, 1), { terminal: true });
+  await group.discard();
+  await fetch(`${url}/v1/streams/s/groups/g/members/m`, { method: 'DELETE' });
+
+  expect((await status(url)).work).toMatchObject([{ state: 'waiting', backlog: 1 }]);
+});
+
 test('S25: names the partition, also beside a stream of the same name', async ({ url, varve }) => {
   await varve.stream('s').declare();
   await varve.stream('s').group('g').declare();

@@ -168,8 +168,8 @@ async function groupRow(context: Context, described: DescribedGroup) {
   const held = await firstHeld(context.client, described);
   const { name, lag, ready, inflight, dead, members } = group;
   const counts = {
-    // The lag omits the messages that wait behind a held one.
-    backlog: lag.messages + (held ? group.deferred : 0),
+    // The lag omits the messages that wait for a predecessor, unless an earlier claim is open.
+    backlog: held || inflight === 0 ? lag.messages + group.deferred : lag.messages,
     retrying: ready,
     inflight,
     dead,
