@@ -10,11 +10,13 @@ import {
   without,
 } from '../../core/groups/offset-runs.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
-import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import { planMoves } from '../../core/groups/row-moves.ts';
 import type { Components } from '../components.ts';
 import { type LoadedGroup, loadGroup, viewWithoutRows } from './load-group.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
+
+/** Several times what one write removes, because rows that members have claimed since the seek stay. */
+const PAGE_ROWS = 256;
 
 interface Skipping {
   /** The group as it was before the seek. */
@@ -40,8 +42,8 @@ export async function skipBlockers(
 
 /** Dead rows come last, because they keep the others from being delivered meanwhile. */
 function blockingClasses({ ordering, onFailure }: GroupSettings): readonly RowClass[] {
-  const waiting: readonly RowClass[] = ordering === 'stream' ? ['parked', 'open'] : [];
-  return onFailure === 'hold' ? [...waiting, 'dead'] : waiting;
+  if (onFailure === 'hold') return ['parked', 'open', 'dead'];
+  return ordering === 'stream' ? ['parked', 'open'] : [];
 }
 
 /** Returns undefined on a conflict. */
@@ -54,7 +56,7 @@ async function skipPage(
   const { entry, state } = loaded;
   // After a further seek, a row below this target can be a new failure.
   if (entry.groupId !== before.entry.groupId || state.epoch !== before.state.epoch + 1) return [];
-  const page = await components.groups.rows(entry, { kind, from: 0, limit: PARKED_PAGE });
+  const page = await components.groups.rows(entry, { kind, from: 0, limit: PAGE_ROWS });
   const blockersOf = (rows: readonly DeliveryRow[]): OffsetRuns =>
     without(belowOffset(runsOfRows(rows), target), claimedRuns(state));
   const blocking = page.filter((row) => blockersOf([row]).length > 0);

@@ -110,9 +110,11 @@ describe.each(STORES)('hold, in %s', (store) => {
       api,
     }) => {
       await createStream(api, { max_age: '2s', segment_max_age: '1s' });
-      await declareGroup(api, { ordering, on_failure: 'hold' });
+      // Without a hold, a message whose dead letter has no destination does not block retention.
+      await declareGroup(api, { ordering, dead_letter_exchange: 'missing' });
       await publishEach(api, 1);
       await reject(api);
+      await ok(api, `PATCH ${GROUP}`, { dead_letter_exchange: null, on_failure: 'hold' });
       await api.clock.advance(4_000);
       await publishEach(api, 1);
       await api.clock.advance(60_000);
@@ -142,11 +144,25 @@ describe.each(STORES)('hold, in %s', (store) => {
       api,
     }) => {
       await start(api);
-      await reject(api);
-      expect((await seek(api, 2)).warnings).toMatchObject([
+      await nack(api, await batch(api), { offsets: [0], terminal: true });
+      expect((await seek(api, 3)).warnings).toMatchObject([
         { code: 'failed_messages_skipped', message: expect.stringContaining('seek to 0') },
       ]);
-      expect(await drain(api)).toEqual([2, 3, 4]);
+      expect(await drain(api)).toEqual([3, 4]);
+    });
+
+    test('S26: a slow seek discards no message that died after a later seek', async ({ api }) => {
+      await start(api);
+      const { groups } = api.components;
+      const move = groups.seek.bind(groups);
+      vi.spyOn(groups, 'seek').mockImplementationOnce(async (...given) => {
+        const outcome = await move(...given);
+        await seek(api, 0);
+        await reject(api);
+        return outcome;
+      });
+      await seek(api, 3);
+      expect(await statuses(api)).toEqual({ 0: 'dead' });
     });
 
     test('S25: no dead row is read while nothing fails', async ({ api }) => {
@@ -165,12 +181,26 @@ describe.each(STORES)('hold, in %s', (store) => {
     expect(await statuses(api)).toEqual({ 0: 'dead' });
   });
 
+  test('S25: a group that predates the count of dead messages holds too', async ({ api }) => {
+    await publishMany(api, 2);
+    await declareGroup(api, { ordering: 'stream', on_failure: 'hold' });
+    await reject(api);
+    const { groups } = api.components;
+    const load = groups.load.bind(groups);
+    vi.spyOn(groups, 'load').mockImplementation(async (...given) => {
+      const { entry, state } = await load(...given);
+      const totals = { ...state.totals, dead: 0 };
+      return { entry, state: { ...state, totals, needsRecount: true } };
+    });
+    expect(await drain(api)).toEqual([]);
+  });
+
   test('S25: at the limit of dead messages, every key waits', async ({ api }) => {
     await publishMany(api, HELD_MAX, String);
     await publishMany(api, 2, (at) => `other${at}`);
     await declareGroup(api, { ordering: 'key', on_failure: 'hold' });
     const failing = await batch(api, HELD_MAX);
-    await nack(api, await batch(api, 1), { delay: 0 });
+    await nack(api, await receive(api, { member: 'other', max: 1 }), { delay: 0 });
     await nack(api, failing, { terminal: true });
 
     expect(await drain(api)).toEqual([]);
@@ -186,6 +216,10 @@ describe.each(STORES)('hold, in %s', (store) => {
     ['fairness', { ordering: 'stream', fairness: 'key' }],
   ])('S25: %s is refused in %j', async ([field, body], { api }) => {
     await createStream(api);
-    expect(told(await api.call(`PUT ${GROUP}`, { body }))).toMatchObject({ status: 400, field });
+    expect(told(await api.call(`PUT ${GROUP}`, { body }))).toMatchObject({
+      status: 400,
+      field,
+      detail: expect.stringContaining('cannot be'),
+    });
   });
 });

@@ -142,6 +142,17 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 
+  test('PU22: a changed target must declare the order again', async () => {
+    const push = await source(GROUP, { ordering: 'stream' });
+    push.handler = () => push.after(1_000, KEPT);
+    await push.publish(GROUP, ...'abcdef');
+    await push.start({ batch_size: 2 }, 1_500);
+
+    await push.start({ batch_size: 2, url: 'https://other.example/hook' }, 4_000);
+
+    expect(push.texts()).toEqual(['a', 'b c', 'd', 'e f']);
+  });
+
   test('PU7 Q3: one claim feeds the free slots by priority', async () => {
     const push = await source(QUEUE, { max_priority: 3 });
     push.handler = () => push.after(1_000, DONE);
