@@ -77,7 +77,7 @@ export class InstanceGuard {
     if (running === undefined) return;
     try {
       this.#warn(
-        `ending this Lambda instance, because the handler of offset ${running.offset} still runs after its timeout, and ${risk}; pass the handler's signal to slow calls, or give them a shorter timeout`,
+        `ending this Lambda instance, because the handler of offset ${running.offset} still runs after its timeout, and ${risk}; pass the handler's signal to slow calls, or give them a shorter timeout, and raise the target's and the function's timeout if its cleanup is slow`,
       );
     } finally {
       this.#host.exit(1);
