@@ -10,7 +10,7 @@ import type { PlacedPiece } from '../segments/segment-item.ts';
 import type { SegmentReader } from '../segments/segment-reader.ts';
 
 /** Each costs one request for its index. */
-export const PIECES_AHEAD_MAX = 64;
+export const PIECES_AHEAD_MAX = 96;
 /** A filter that skips one piece usually skips several, so even a small page requests this many indexes. */
 export const PIECES_AHEAD_MIN = 8;
 /** A quarter of the block cache. */
