@@ -22,6 +22,7 @@ import { PUBLISHER_MUTATIONS } from './publisher-mutations.ts';
 import { PUSH_MUTATIONS } from './push-mutations.ts';
 import { QUEUE_MUTATIONS } from './queue-mutations.ts';
 import { RECOVERY_MUTATIONS } from './recovery-mutations.ts';
+import { REPLAY_MUTATIONS } from './replay-mutations.ts';
 import { RETURN_MUTATIONS } from './return-mutations.ts';
 import { ROUTING_MUTATIONS } from './routing-mutations.ts';
 import { ROW_MUTATIONS } from './row-mutations.ts';
@@ -37,6 +38,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...COMMIT_MUTATIONS,
   ...SEGMENT_MUTATIONS,
   ...PACKING_MUTATIONS,
+  ...REPLAY_MUTATIONS,
   ...EXPRESS_MUTATIONS,
   ...WORK_MUTATIONS,
   ...KEEPING_MUTATIONS,

@@ -24,6 +24,12 @@ export function watchedLog(log: LogStore, oracle: Oracle): LogStore {
       checkChunks(oracle, range, chunks);
       return chunks;
     },
+    async scanChunks(range, filter) {
+      const scanned = await log.scanChunks(range, filter).catch(notLost);
+      if (scanned.end <= range.from) checkChunks(oracle, range, []);
+      for (const chunk of scanned.chunks) checkMessages(oracle, range.streamId, chunk);
+      return scanned;
+    },
     async findTime(query) {
       const offset = await log.findTime(query);
       checkTime(oracle, query, offset);

@@ -16,6 +16,7 @@ export const SCENARIO_NAMES = [
   'maintaining',
   'opening',
   'patching',
+  'replaying',
   'express',
   'express-lifecycle',
   'busy-stream',

@@ -40,6 +40,7 @@ import {
 import { PARTITION_SCENARIOS } from './partition-scenarios.ts';
 import { RACE_SCENARIOS } from './race-scenarios.ts';
 import { readPages } from './read-pages.ts';
+import { REPLAY_SCENARIO } from './replay-scenario.ts';
 import { ROUTING_SCENARIOS } from './routing-scenarios.ts';
 import { named, type Scenario } from './scenario.ts';
 import { SCHEDULE_SCENARIO } from './schedule-scenario.ts';
@@ -191,6 +192,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   ...SEGMENT_SCENARIOS,
+  REPLAY_SCENARIO,
   ...EXPRESS_SCENARIOS,
   ...CONSUMER_SCENARIOS,
   ...ROUTING_SCENARIOS,
