@@ -22,6 +22,8 @@ import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publi
 import { PUSH_ROWS } from './push-rows.ts';
 import { PUSHED_SINGLE_ROWS } from './pushed-single-rows.ts';
 import { measureDelivery, measurePages } from './read-rows.ts';
+import { REPLAY_CPU_ROWS } from './replay-cpu-rows.ts';
+import { REPLAY_ROWS } from './replay-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
 import { SINGLE_ROWS } from './single-rows.ts';
 
@@ -117,6 +119,8 @@ function* steps(options: RowOptions): Generator<Step> {
       ...DEDUPLICATED_ROWS,
       ...GENERATION_ROWS,
       ...OVERLOAD_ROWS,
+      ...REPLAY_ROWS,
+      ...REPLAY_CPU_ROWS,
     }),
   };
   // Their latencies cannot be scaled.

@@ -1,0 +1,58 @@
+/** Reads the history of single keys from a folder with 100,000 keys in random order. Its last segment is not packed. */
+import { join } from 'node:path';
+import { connect } from '../../../lib/client/connect.ts';
+import { encodeFrameHeader, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
+import { encodeRecords } from '../../../lib/wire/record.ts';
+import { seededRandom } from '../../support/seeded-random.ts';
+import { startServerProcess } from '../../support/server-process.ts';
+import { timeOf } from '../cpu-time.ts';
+import { BATCH, SMALL } from '../messages.ts';
+import { untilPacked } from './filtered-history.ts';
+
+const KEYS = 100_000;
+const SEARCHES = 10;
+
+export async function measureKeyHistory({ folder, under, entry, messages }) {
+  const server = await startServerProcess({ data: join(folder, 'key-history'), under, entry });
+  try {
+    const stream = connect({ url: server.url }).stream('history');
+    await stream.declare();
+    const counts = await publishKeys(server.url, messages);
+    await untilPacked(server);
+    const { seconds, cpuMicroseconds } = await timeOf(server.pid, async () => {
+      for (let key = 0; key < SEARCHES; key++) {
+        const { length } = await Array.fromAsync(stream.read({ key: `account-${KEYS + key}` }));
+        if (length !== counts[key]) throw new Error(`found ${length} of ${counts[key]} events`);
+      }
+    });
+    return {
+      'ms per key': (1_000 * seconds) / SEARCHES,
+      'CPU ms per key': cpuMicroseconds / 1_000 / SEARCHES,
+    };
+  } finally {
+    await server.end('SIGTERM');
+  }
+}
+
+/** Returns the number of messages of each key. */
+async function publishKeys(url: string, messages: number): Promise<Uint32Array> {
+  const random = seededRandom(1);
+  const counts = new Uint32Array(KEYS);
+  const event = { body: Buffer.from(SMALL), contentType: 'application/octet-stream' };
+  const encoded = Array.from(counts, (_, key) =>
+    encodeRecords([{ ...event, key: Buffer.from(`account-${KEYS + key}`) }]),
+  );
+  for (let sent = 0; sent < messages; sent += BATCH) {
+    const keys = Array.from({ length: BATCH }, () => Math.floor(random() * KEYS));
+    for (const key of keys) counts[key]++;
+    const records = Buffer.concat(keys.map((key) => encoded[key]));
+    const response = await fetch(`${url}/v1/streams/history/messages`, {
+      method: 'POST',
+      headers: { 'content-type': MESSAGES_TYPE },
+      body: Buffer.concat([encodeFrameHeader({ count: BATCH, records }), records]),
+    });
+    const text = await response.text();
+    if (!response.ok) throw new Error(text);
+  }
+  return counts;
+}
