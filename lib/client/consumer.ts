@@ -3,6 +3,7 @@
  * unfinished page is redelivered after a restart.
  */
 
+import { storedEndWarning } from '../wire/relative-start.ts';
 import { WAIT_SECONDS_MAX } from '../wire/request-limits.ts';
 import { ClientError, invalid } from './client-error.ts';
 import type { Duration } from './duration.ts';
@@ -143,6 +144,7 @@ export class Consumer {
     const idleMs = idleMsOf(options);
     let busyAtMs = this.#nowMs();
     let page = await this.#next(options, { poller, leftMs: idleMs }, undefined);
+    if (page?.hasStartPastEnd) this.#tools.warn?.(storedEndWarning(this.#options.name, page.next));
     while (page !== undefined) {
       const current: Page = page;
       const isFinished = yield* this.#deliver(current, options);

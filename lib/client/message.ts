@@ -3,7 +3,7 @@
  * whole page.
  */
 
-import { compactJson, scanFields } from '../wire/json-text.ts';
+import { scanFields } from '../wire/json-text.ts';
 import type { WireRecord } from '../wire/record.ts';
 import { parseTraceparent, parseTracestate } from '../wire/trace-context.ts';
 import { markClass } from './class-mark.ts';
@@ -98,17 +98,29 @@ export class Message<Payload = unknown> {
 
 markClass(Message, 'Message');
 
-/** Uses `json` only if parsing keeps the body as it is, so that no number loses digits. */
+/** Uses `json` unless a number would lose digits. */
 function bodyField(message: Message): JsonMembers {
   let text: string | undefined;
   try {
     text = message.text();
     if (!/[/+]json\b/i.test(message.contentType)) return { text };
     const json: unknown = JSON.parse(text);
-    return JSON.stringify(json) === decoder.decode(compactJson(message.body)) ? { json } : { text };
+    return keepsPrecision(text) ? { json } : { text };
   } catch {
     return text === undefined ? { base64: base64(message.body) } : { text };
   }
+}
+
+function keepsPrecision(json: string): boolean {
+  const tokens: readonly string[] = json.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\d[\d.eE+-]*/g) ?? [];
+  return tokens.every(
+    (token) =>
+      token.startsWith('"') || significantDigits(token) === significantDigits(`${Number(token)}`),
+  );
+}
+
+function significantDigits(number: string): string | undefined {
+  return /[1-9](?:\d*[1-9])?/.exec(number.replace(/\.|e.*/gi, ''))?.[0];
 }
 
 /** Scans field names from the text, because V8's JSON.parse can confuse names that contain escapes. */

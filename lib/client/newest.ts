@@ -39,7 +39,11 @@ export async function newestStart(
   if (!isFiltering(options) && until === undefined) return { from: count === 0 ? 'next' : -count };
   const query: PageQuery = { ...firstQuery(options), onGap: 'continue' };
   const end = query.until === undefined ? 'next' : `ts:${String(query.until).replace(/^ts:/, '')}`;
-  const { start, streamId } = await load({ ...query, from: end, limit: 1 }, signal);
+  // A warning would be about a `from` that the caller did not give.
+  const { start, streamId } = await load(
+    { ...query, from: end, limit: 1, warn: undefined },
+    signal,
+  );
   const loadWindow: LoadWindow = (changes) => load({ ...query, streamId, ...changes }, signal);
   return { from: await searchBack(loadWindow, start, count), ifStreamId: streamId };
 }

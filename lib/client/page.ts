@@ -38,6 +38,8 @@ export interface Page<Payload = unknown> {
   readonly generation?: number;
   /** Set if a consumer's read started at a position that moves, such as `next`, instead of a stored offset. */
   readonly hasRelativeStart?: true;
+  /** Set if it started at an offset past the end or at a future time instead. */
+  readonly hasStartPastEnd?: true;
   /** Messages missing before this page. */
   readonly gap?: Gap;
 }
@@ -130,14 +132,18 @@ function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
     streamId,
     ...(headers.has('varve-generation') && { generation: Number(headers.get('varve-generation')) }),
     ...(gap && { gap }),
-    ...(hasRelativeStart(headers, query) && { hasRelativeStart: true }),
+    ...(query.consumer !== undefined && consumerStart(headers)),
   };
 }
 
-function hasRelativeStart(headers: Headers, { consumer }: PageQuery): boolean {
-  if (consumer === undefined) return false;
+function consumerStart(headers: Headers): Pick<Page, 'hasRelativeStart' | 'hasStartPastEnd'> {
   const [, from = 'stored'] = /"from":"([^"]*)"/.exec(headers.get('varve-resolved') ?? '') ?? [];
-  return isRelativeStart(from, headers.has('varve-clamped'));
+  const isFuture = headerWarnings(headers).some(
+    ({ code, field }) => field !== 'until' && /^time_(?:far_)?in_future$/.test(code),
+  );
+  const isPastEnd = isFuture || headers.has('varve-clamped');
+  if (isRelativeStart(from, isPastEnd)) return { hasRelativeStart: true };
+  return isPastEnd && from !== 'stored' ? { hasStartPastEnd: true } : {};
 }
 
 /** `{"from":"-100","offset":20,"why":"…"}` */

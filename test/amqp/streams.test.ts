@@ -95,6 +95,17 @@ test('C10: a tracking consumer keeps its start, although it got no message', asy
   expect(offsets(await (await consume(ch, 's', options)).take(4))).toEqual([2, 3, 4, 5]);
 });
 
+test('C10: a tracking consumer does not store a start past the end', async ({ api, ch }) => {
+  await declare(ch);
+  await ch.prefetch(10);
+  await consume(ch, 's', {
+    consumerTag: 'me',
+    arguments: { 'x-stream-offset': 99, 'x-stream-automatic-offset-tracking': true },
+  });
+
+  expect(await storedOf(api, 'me')).toBe('no_stored_offset');
+});
+
 for (const trigger of ['an ack', 'a heartbeat'])
   test(`C9: a consumer continues from a rewind after ${trigger}`, async ({ api, ch }) => {
     await declare(ch);

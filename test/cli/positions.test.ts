@@ -18,7 +18,7 @@ beforeAll(async () => {
 test.for([
   ['read s --from 1767225600000', 'ts:1767225600000'],
   ['read s --from 1767225600 --json', 'past the end'],
-  ['read s --from 99 --consumer c', 'past the end'],
+  ['read s --from 99 --consumer c', 'past the end.*\n.*"c" stores offset 13'],
   ['read s --filter {"a":{"b":1}} --raw', 'never matches'],
   ['groups seek s g 1767225600', 'skips 13 messages.*seek to 0'],
   ['groups create s h --start 99', 'skips 13 messages'],
@@ -41,4 +41,21 @@ test('O21: --newest counts matching messages, and an empty tail names it', async
       err: '',
     });
   expect((await varve('read s --newest 2 --from 0')).err).toContain('without --from');
+});
+
+test('IN6: consumers seek warns of a future time, and prints the previous offset', async () => {
+  await varve('publish sought --create a');
+  expect(JSON.parse((await varve('consumers seek sought c 0 --json')).out)).toEqual({
+    next: 0,
+    previous: null,
+  });
+
+  const { out, err } = await varve('consumers seek sought c ts:2999-01-01T00:00:00Z');
+
+  expect(out).toMatch(/next +1\nprevious +0/);
+  expect(err).toContain('in the future');
+});
+
+test('F11: the help of groups update says that -H replaces the filter', async () => {
+  expect((await varve('groups update --help')).out).toMatch(/-H\s+replace\s+the\s+whole\s+filter/);
 });

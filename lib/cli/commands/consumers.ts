@@ -1,5 +1,6 @@
 /** `varve consumers`: stored offsets. */
 import type { Command } from 'commander';
+import { optional } from '../../health/loading.ts';
 import {
   commandGroup,
   deleteCommand,
@@ -43,7 +44,8 @@ export function addConsumers(program: Command, context: Context): void {
           ? from
           : await context.client.stream(stream).resolve(from);
       await context.confirm(`Move consumer ${name} to offset ${next}?`, yes);
-      await context.print({ next: await consumer(stream, name).set(next) });
+      const previous = (await optional(consumer(stream, name).get())) ?? null;
+      await context.print({ next: await consumer(stream, name).set(next), previous });
     });
   deleteCommand(consumers)
     .arguments('<stream> <consumer>')

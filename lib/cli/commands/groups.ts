@@ -111,7 +111,10 @@ function addSettings(groups: Command, context: Context, group: GroupOf): void {
       );
     });
   withSettings(groups.command('update <stream> <group>'))
-    .description('change settings')
+    .summary('change settings')
+    .description(
+      'change settings; --filter and -H replace the whole filter, so repeat the conditions to keep',
+    )
     .action(async (stream, name, options) => {
       const current = async () => (await group(stream, name).info()).settings['backoff'];
       const entry = await group(stream, name).update(await settingsWithBackoff(options, current));

@@ -14,6 +14,7 @@ import { collect, optional } from '../../health/loading.ts';
 import { jsonToUtf8, toUtf8 } from '../../wire/charset.ts';
 import { isJsonText } from '../../wire/json-grammar.ts';
 import { compactJson } from '../../wire/json-text.ts';
+import { storedEndWarning } from '../../wire/relative-start.ts';
 import { looksLikeJson } from '../input/lines.ts';
 import { examples, integer, numberOrText, position, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
@@ -167,12 +168,14 @@ async function* consumerBatches(
 }
 
 async function* consumeToTail(
-  { client }: Context,
+  context: Context,
   name: string,
   { options, limit }: Source,
 ): AsyncGenerator<Message[]> {
+  const { client } = context;
   const consumer = client.consumer({ stream: options.stream, name });
   for await (const page of client.pages({ ...options, consumer: name, track: true, limit })) {
+    if (page.hasStartPastEnd) context.warn(storedEndWarning(name, page.next));
     yield [...page.messages];
     await (page.next > 0 ? consumer.ack(page.next - 1) : consumer.set(0));
   }

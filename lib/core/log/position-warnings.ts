@@ -2,7 +2,8 @@
 import { isAhead } from '../clock-skew.ts';
 import type { Offset } from './ids.ts';
 import { EARLIEST_INTEGER_MS } from './instant.ts';
-import type { Gap, Position, Start } from './position.ts';
+import type { Gap, Position, Start, TimeOutside } from './position.ts';
+import type { StreamState } from './stream-state.ts';
 
 export interface PositionWarning {
   readonly code: string;
@@ -12,6 +13,8 @@ export interface PositionWarning {
 
 /** Where a seek or a creation put a group in one stream or partition. */
 export interface Placement extends Start {
+  /** A redeclaration moves nothing, and has a placement only if its start is past the end. */
+  readonly cause: 'seek' | 'creation' | 'redeclaration';
   readonly stream: string;
   readonly position: Position;
   /** A seek to this offset delivers all that the group skipped. For a new group, the first retained offset. */
@@ -28,7 +31,33 @@ export function farFutureWarning(field: string, ms: number): PositionWarning | u
   return { code: 'time_far_in_future', field, message };
 }
 
-export function pastTailWarning(field: string, requested: number): PositionWarning {
+/** `found` is the offset of the time. The times of deleted messages are unknown, except that none is after the newest. */
+export function classifyTime(
+  { first, timeMs: newestMs }: StreamState,
+  { timeMs, found }: { readonly timeMs: number; readonly found: Offset },
+  nowMs: number,
+): TimeOutside | undefined {
+  if (timeMs > newestMs) return isAhead(timeMs, nowMs) ? 'future' : undefined;
+  return first > 0 && found <= first ? 'trimmed' : undefined;
+}
+
+/** For an offset past the end, or a time outside the stream. */
+export function outsideWarning(
+  field: string,
+  position: Position,
+  { clamped, timeOutside }: Pick<Start, 'clamped' | 'timeOutside'>,
+): PositionWarning | undefined {
+  if (position.kind === 'offset' && clamped) return pastTailWarning(field, position.offset);
+  if (timeOutside === 'trimmed') {
+    const message = `${field} is a time before the retained history, so messages since then may have been deleted; if the retained ones are enough, use first`;
+    return { code: 'time_trimmed', field, message };
+  }
+  if (position.kind !== 'time' || timeOutside !== 'future') return undefined;
+  const message = `${field} is a time in the future, so the end of the stream was used; check its date and time zone`;
+  return farFutureWarning(field, position.ms) ?? { code: 'time_in_future', field, message };
+}
+
+function pastTailWarning(field: string, requested: number): PositionWarning {
   const isTime = requested >= EARLIEST_INTEGER_MS;
   const time = isTime ? `ts:${requested}` : 'ts: with milliseconds or RFC 3339';
   return {
@@ -58,16 +87,16 @@ export function trimmedWarning(field: string, gaps: readonly Gap[]): PositionWar
 export function placementWarnings(
   field: string,
   placements: readonly Placement[],
-  nowMs: number,
 ): PositionWarning[] {
   const gaps = placements.flatMap(({ gap }) => gap ?? []);
+  const advice = undoText(placements) + retryText(placements);
   return [
-    endWarning(field, placements, nowMs),
+    placements.map((one) => outsideWarning(field, one.position, one)).find(Boolean),
     trimmedWarning(field, gaps),
     blockersWarning(field, placements),
   ]
     .filter((warning) => warning !== undefined)
-    .map((warning) => ({ ...warning, message: warning.message + undoText(placements) }));
+    .map((warning) => ({ ...warning, message: warning.message + advice }));
 }
 
 function blockersWarning(
@@ -80,17 +109,21 @@ function blockersWarning(
   return { code: 'failed_messages_skipped', field, message };
 }
 
-function endWarning(
-  field: string,
-  placements: readonly Placement[],
-  nowMs: number,
-): PositionWarning | undefined {
-  const position = placements[0]?.position;
-  if (position?.kind === 'offset' && placements.some(({ clamped }) => clamped))
-    return pastTailWarning(field, position.offset);
-  if (position?.kind !== 'time' || !isAhead(position.ms, nowMs)) return undefined;
-  const message = `${field} is a time in the future, so the end of the stream was used; check its date and time zone`;
-  return farFutureWarning(field, position.ms) ?? { code: 'time_in_future', field, message };
+export function isPastEnd({
+  clamped,
+  timeOutside,
+}: Pick<Start, 'clamped' | 'timeOutside'>): boolean {
+  return clamped === true || timeOutside === 'future';
+}
+
+/** After a lost response, the retry sees only where the first attempt left the group. */
+function retryText(placements: readonly Placement[]): string {
+  const cause = placements.find(isPastEnd)?.cause;
+  if (cause === 'seek')
+    return ". If this seek was a retry, group_moved in the server's log has the earlier offset; without it, seek to first or to a time";
+  return cause === 'redeclaration'
+    ? '. The group already existed and did not move; if it was created with this start, seek to first for the messages that it skipped'
+    : '';
 }
 
 function undoText(placements: readonly Placement[]): string {

@@ -38,11 +38,15 @@ export interface Gap {
   readonly lost?: true;
 }
 
+/** A requested time has not come yet, or messages since then may have been deleted (SPEC IN6, O8). */
+export type TimeOutside = 'future' | 'trimmed';
+
 export interface Start {
   readonly offset: Offset;
   readonly gap?: Gap;
   /** Set when the requested offset is past the tail (SPEC O6). */
   readonly clamped?: true;
+  readonly timeOutside?: TimeOutside | undefined;
 }
 
 export function resolvePosition(position: ResolvablePosition, range: Retained): Start {

@@ -1,6 +1,7 @@
 /** Feeds one consumer from a stream, with prefetch as credit and optional offset tracking (SPEC AM14). */
 import { type ConsumerName, offset, type StreamName } from '../../core/log/ids.ts';
 import type { Gap } from '../../core/log/position.ts';
+import { isPastEnd } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { storeOffset, visibleGeneration } from '../../services/consumers/stored-offsets.ts';
 import { type Following, followStream } from '../../services/read/follow-stream.ts';
@@ -52,8 +53,8 @@ export async function consumeStream(
       ...(filter && { filtering: { filter, takeTurn } }),
     });
   let following = await follow();
-  const { resolved, clamped = false, generation } = following.metadata;
-  if (trackedAs && isRelativeStart(resolved.from, clamped)) {
+  const { resolved, generation } = following.metadata;
+  if (trackedAs && isRelativeStart(resolved.from, isPastEnd(following.metadata))) {
     await advance(
       components,
       { stream, state, name: trackedAs },

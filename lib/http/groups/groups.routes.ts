@@ -108,14 +108,16 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
             principal,
           },
         );
-        request.warnings.addAll(placementWarnings('start', placements, components.clock.nowMs()));
+        request.warnings.addAll(placementWarnings('start', placements));
         checkRetries(request.warnings, entry);
         request.warnings.addAll(await checkGroupFilter(components, entry));
         const sources = groupSources(entry.settings, target.streamOf?.(reference));
         request.warnings.addDeadEnds(await checkRoutes(components, principal, sources));
         const value = hideSettings(principal, await target.entry.run(components, reference, entry));
         const start = {
-          ...(placements.some(({ clamped }) => clamped) && { clamped: true }),
+          ...(placements.some(({ clamped, cause }) => clamped && cause === 'creation') && {
+            clamped: true,
+          }),
           ...(deadLeftBehind !== undefined && { dead_left_behind: deadLeftBehind }),
         };
         return { created, value: Object.assign({}, value, start) };
@@ -202,10 +204,7 @@ export function deliveryRoutes<Reference, Redrive, Query extends z.ZodObject>(
       async handle({ components, params, body, request }) {
         return await target.seek.run(components, target.reference(params), {
           to: positionOf(body.from, 'from'),
-          onMoved: (placements) =>
-            request.warnings.addAll(
-              placementWarnings('from', placements, components.clock.nowMs()),
-            ),
+          onMoved: (placements) => request.warnings.addAll(placementWarnings('from', placements)),
         });
       },
     }),

@@ -9,7 +9,7 @@ import {
 } from '../../core/log/limits.ts';
 import type { Position } from '../../core/log/position.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
-import { trimmedWarning } from '../../core/log/position-warnings.ts';
+import { outsideWarning, trimmedWarning } from '../../core/log/position-warnings.ts';
 import type { PageMetadata, ReadRequest } from '../../services/read/read-messages.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { CONSUMER_PARAMETERS, readingConsumer } from '../consumers/reading-consumer.schemas.ts';
@@ -169,11 +169,12 @@ export function untilBound(until: string | number | undefined): { readonly until
 export function checkStart(
   warnings: Warnings,
   { from }: StartParameters,
-  { resolved, clamped, gap }: Pick<PageMetadata, 'resolved' | 'clamped' | 'gap'>,
+  { resolved, gap, ...start }: Pick<PageMetadata, 'resolved' | 'clamped' | 'gap' | 'timeOutside'>,
 ): void {
   const isDefault = String(from) !== resolved.from && resolved.from !== 'stored';
   const field = isDefault ? 'from_default' : 'from';
-  warnings.checkPosition(field, resolved.from, clamped);
+  const parsed = parsePosition(resolved.from);
+  if (parsed.kind === 'ok') warnings.addAll([outsideWarning(field, parsed.position, start)]);
   if (gap) warnings.addAll([trimmedWarning(field, [gap])]);
 }
 
@@ -181,8 +182,8 @@ export function checkStart(
 export function checkRead(
   warnings: Warnings,
   parameters: ReadParameters,
-  { resolved, clamped }: PageMetadata,
+  { resolved, clamped, timeOutside }: PageMetadata,
 ): void {
-  checkStart(warnings, parameters, { resolved, ...(clamped && { clamped }) });
+  checkStart(warnings, parameters, { resolved, timeOutside, ...(clamped && { clamped }) });
   warnings.checkTime('until', untilBound(parameters.until).untilMs);
 }

@@ -64,13 +64,13 @@ export const readPlanRoute = defineRoute({
   errors: [...STREAM_ERRORS, ...POSITION_ERRORS, 'not_supported'],
   example: { body: '{"from":"first"}' },
   async handle({ principal, components, request, params: { stream }, body }) {
-    const { gap, streamId, objects, expiresMs, ...rest } = await planRead(components, {
+    const { gap, streamId, objects, expiresMs, timeOutside, ...rest } = await planRead(components, {
       stream,
       principal,
       ...startRequest(body),
       bytesMax: body.max_bytes ?? PLAN_BYTES_DEFAULT,
     });
-    checkStart(request.warnings, body, { ...rest, ...(gap && { gap }) });
+    checkStart(request.warnings, body, { ...rest, timeOutside, ...(gap && { gap }) });
     return {
       ...rest,
       ...(gap && { gap: serializeGap(gap) }),

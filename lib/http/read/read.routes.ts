@@ -106,11 +106,11 @@ export const readRoutes: readonly Route[] = [
     errors: [...STREAM_ERRORS, ...POSITION_ERRORS],
     example: { query: 'from=1h' },
     async handle({ components, request, params: { stream }, query }) {
-      const { gap, streamId, ...rest } = await resolveOffset(components, {
+      const { gap, streamId, timeOutside, ...rest } = await resolveOffset(components, {
         stream,
         ...startRequest(query),
       });
-      checkStart(request.warnings, query, { ...rest, ...(gap && { gap }) });
+      checkStart(request.warnings, query, { ...rest, timeOutside, ...(gap && { gap }) });
       return { ...rest, ...(gap && { gap: serializeGap(gap) }), stream_id: streamId };
     },
   }),

@@ -6,8 +6,7 @@ import { parseGroup } from '../../core/groups/parse-group.ts';
 import { checkCacheSize } from '../../core/log/deduplication-warnings.ts';
 import { formatDuration } from '../../core/log/duration.ts';
 import { WINDOW_MS_DEFAULT } from '../../core/log/idempotency.ts';
-import { parsePosition } from '../../core/log/position-syntax.ts';
-import { farFutureWarning, pastTailWarning } from '../../core/log/position-warnings.ts';
+import { farFutureWarning } from '../../core/log/position-warnings.ts';
 import { bindingKeyWarning } from '../../core/mqtt/topics.ts';
 import { neverAppliesWarning, type Policy } from '../../core/policies/policy.ts';
 import { lazy } from '../schemas/lazy.ts';
@@ -53,16 +52,6 @@ export class Warnings {
   /** Spread this into a JSON response. */
   get fields(): { readonly warnings: readonly Warning[] } | undefined {
     return this.#all.length === 0 ? undefined : { warnings: this.#all };
-  }
-
-  /** `clamped` means that the position is past the end of the stream (SPEC IN6). */
-  checkPosition(field: string, text: string | undefined, clamped = false): void {
-    const parsed = parsePosition(text ?? 'first');
-    if (parsed.kind !== 'ok') return;
-    const { position } = parsed;
-    if (position.kind === 'time') this.checkTime(field, position.ms);
-    if (position.kind === 'offset' && clamped)
-      this.addAll([pastTailWarning(field, position.offset)]);
   }
 
   checkTime(field: string, ms: number | undefined): void {

@@ -17,7 +17,7 @@ import { requireGroupLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { killParkedOverLimit } from './cold-rows.ts';
-import { type NewGroupStart, resolveStart } from './group-start.ts';
+import { type NewGroupStart, redeclaredPlacements, resolveStart } from './group-start.ts';
 import { type GroupReference, loadGroup } from './load-group.ts';
 import { notifyChange, retryGroupUpdate, saveScheduled } from './save-change.ts';
 
@@ -33,7 +33,7 @@ export interface DeclaredGroup extends GroupEntry {
 
 export interface GroupDeclaration {
   readonly created: boolean;
-  /** One for each stream or partition on which the group was created at a position. */
+  /** One for each stream or partition on which the group was created at a position, or redeclared past the end. */
   readonly placements: readonly Placement[];
   readonly deadLeftBehind?: number | undefined;
   readonly entry: DeclaredGroup;
@@ -67,7 +67,9 @@ export async function declareGroup(
     const existing = await groups.load(stream.streamId, reference.group);
     if (existing !== undefined) {
       requireSameSettings(requested, existing.entry.settings);
-      return { created: false, placements: [], entry: declared(existing.entry, stream) };
+      const named = { ...stream, name: reference.stream };
+      const placements = redeclaredPlacements(named, requested.start, components.clock.nowMs());
+      return { created: false, placements, entry: declared(existing.entry, stream) };
     }
     return await create(components, reference, requested);
   });

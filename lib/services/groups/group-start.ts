@@ -3,7 +3,7 @@ import { runsOfRows } from '../../core/groups/delivery-row.ts';
 import type { GroupName } from '../../core/groups/group.ts';
 import { countOf, fromOffset } from '../../core/groups/offset-runs.ts';
 import type { Offset, StreamName } from '../../core/log/ids.ts';
-import type { Placement } from '../../core/log/position-warnings.ts';
+import { classifyTime, isPastEnd, type Placement } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { quote } from '../../core/quote.ts';
 import type { Components } from '../components.ts';
@@ -39,6 +39,7 @@ export async function resolveStart(
       offset: located.offset,
       placement: {
         ...located,
+        cause: 'creation',
         stream: stream.name,
         position: start.position,
         previous: stream.first,
@@ -66,6 +67,29 @@ export async function resolveStart(
     const later = fromOffset(runsOfRows(await allRows(groups, entry, { kind: 'dead' })), oldest);
     return { offset: oldest, deadLeftBehind: Math.max(dead - countOf(later), 0) };
   });
+}
+
+/** For an existing group whose start is past the end, because the response to its creation may have been lost. Reads nothing. */
+export function redeclaredPlacements(
+  stream: StreamState & { readonly name: StreamName },
+  start: NewGroupStart,
+  nowMs: number,
+): readonly Placement[] {
+  if ('group' in start) return [];
+  const { position } = start;
+  const { name, next } = stream;
+  const placement: Placement = {
+    cause: 'redeclaration',
+    stream: name,
+    position,
+    offset: next,
+    previous: next,
+    ...(position.kind === 'offset' && position.offset > next && { clamped: true }),
+    ...(position.kind === 'time' && {
+      timeOutside: classifyTime(stream, { timeMs: position.ms, found: next }, nowMs),
+    }),
+  };
+  return [placement].filter(isPastEnd);
 }
 
 /** Sums the counts of all partitions. Undefined unless one started at another group. */

@@ -40,15 +40,33 @@ export async function seekGroup(
     if (outcome === 'gone') throw groupNotFound(reference);
     if (outcome !== 'done') return undefined;
     notifyChange(components, reference);
-    const blockers = await skipBlockers(components, { before: loaded, target }).catch(afterWrite);
-    return {
+    const moved: Placement = {
       ...start,
+      cause: 'seek',
       stream: reference.stream,
       position: to.position,
-      previous: offset(Math.min(previous, firstOf(blockers) ?? previous)),
-      blockers: countOf(blockers),
+      previous,
     };
+    return await finishSeek(components, loaded, moved);
   });
+}
+
+/** Logs the move even after a failure, because a retry cannot know the previous offset (SPEC O19). */
+async function finishSeek(
+  components: Components,
+  before: LoadedGroup,
+  moved: Placement,
+): Promise<Placement> {
+  const { stream, group } = before.reference;
+  const next = moved.offset;
+  let { previous } = moved;
+  try {
+    const blockers = await skipBlockers(components, { before, target: next }).catch(afterWrite);
+    previous = offset(Math.min(previous, firstOf(blockers) ?? previous));
+    return { ...moved, previous, blockers: countOf(blockers) };
+  } finally {
+    if (previous !== next) components.metrics.reportMove({ stream, group, previous, next });
+  }
 }
 
 /** The first offset that a seek to the end would skip. Retries that are in flight end with their claims. */

@@ -50,9 +50,7 @@ export function groupStep(
     inWaves(lacking, (stream) => plannedStart(components, stream, definition));
   const warnings: PositionWarning[] = [];
   const checkStart = (placements: readonly Placement[]): void => {
-    warnings.push(
-      ...placementWarnings(`${definition.path}.start`, placements, components.clock.nowMs()),
-    );
+    warnings.push(...placementWarnings(`${definition.path}.start`, placements));
   };
   const report = ({ deadLeftBehind, placements }: GroupDeclaration): void => {
     reported.dead_left_behind = deadLeftBehind;

@@ -80,6 +80,7 @@ export async function followStream(
     ...(start.generation !== undefined && { generation: start.generation }),
     ...(start.gap && { gap: start.gap }),
     ...(start.clamped && { clamped: true }),
+    timeOutside: start.timeOutside,
     first: state.first,
     tail: state.next,
     ...reach(start.offset, state.next, request),

@@ -6,8 +6,10 @@ import {
   type ResolvablePosition,
   resolvePosition,
   type Start,
+  type TimeOutside,
 } from '../../core/log/position.ts';
 import { describePosition } from '../../core/log/position-syntax.ts';
+import { classifyTime } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { Components } from '../components.ts';
 import { LogError } from '../shared/log-error.ts';
@@ -37,20 +39,23 @@ export async function locateStart(
   if (start.clamped && request.onFuture === 'error') throw pastTail(request.position, state);
 
   const why = request.from === undefined ? 'the default' : describePosition(request.position);
-  return { ...start, resolved: { from: request.from ?? 'first', offset: start.offset, why } };
+  const resolved = { from: request.from ?? 'first', offset: start.offset, why };
+  return { ...start, timeOutside: position.timeOutside, resolved };
 }
 
 async function resolvable(
   { log, clock }: Components,
   state: StreamState,
   position: Position,
-): Promise<ResolvablePosition> {
+): Promise<ResolvablePosition & { readonly timeOutside?: TimeOutside | undefined }> {
   switch (position.kind) {
     case 'time':
     case 'ago': {
       const timeMs = position.kind === 'time' ? position.ms : clock.nowMs() - position.ms;
       const { streamId, first, next } = state;
-      return { kind: 'at', offset: await log.findTime({ streamId, first, next, timeMs }) };
+      const found = await log.findTime({ streamId, first, next, timeMs });
+      const timeOutside = classifyTime(state, { timeMs, found }, clock.nowMs());
+      return { kind: 'at', offset: found, timeOutside };
     }
     case 'stored':
       throw new LogError('from=stored requires the consumer parameter', {

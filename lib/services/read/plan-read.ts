@@ -25,6 +25,7 @@ export interface ReadPlan {
   readonly resolved: LocatedStart['resolved'];
   readonly gap?: Gap;
   readonly clamped?: true;
+  readonly timeOutside?: LocatedStart['timeOutside'];
   readonly first: Offset;
   readonly tail: Offset;
   /** The start of the next plan. */
@@ -53,6 +54,7 @@ export async function planRead(
     resolved: start.resolved,
     ...(start.gap && { gap: start.gap }),
     ...(start.clamped && { clamped: true }),
+    timeOutside: start.timeOutside,
     first,
     // The last object can include messages that arrived during the request.
     tail: offset(Math.max(next, tail)),

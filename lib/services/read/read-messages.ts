@@ -36,6 +36,7 @@ export interface PageMetadata {
   readonly generation?: number;
   readonly gap?: Gap;
   readonly clamped?: true;
+  readonly timeOutside?: LocatedStart['timeOutside'];
   readonly first: Offset;
   readonly tail: Offset;
   readonly next: Offset;
@@ -182,6 +183,7 @@ function messagePage(page: Omit<ReadPage, 'count' | 'bytes'>, start: LocatedStar
     ...(start.generation !== undefined && { generation: start.generation }),
     ...(gap && { gap }),
     ...(start.clamped && { clamped: true }),
+    timeOutside: start.timeOutside,
     first: state.first,
     tail: state.next,
     next,

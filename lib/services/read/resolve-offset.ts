@@ -10,12 +10,13 @@ export interface OffsetRequest extends ReaderRequest {
 export async function resolveOffset(components: Components, request: OffsetRequest) {
   const loaded = await loadStream(components, request.stream, request.ifStreamId);
   const { state, start } = await startReader(components, loaded, request);
-  const { resolved, gap, clamped } = start;
+  const { resolved, gap, clamped, timeOutside } = start;
   const { first, next, streamId } = state;
   return {
     resolved,
     ...(gap && { gap }),
     ...(clamped && { clamped }),
+    timeOutside,
     first,
     next,
     streamId,

@@ -67,6 +67,13 @@ export interface LogMetrics {
   reportLostDeadLetters(drop: Parameters<LogMetrics['reportDrop']>[0], nowMs: number): void;
   /** Logs the messages of a group or queue that failed for good (SPEC MO1). */
   reportDeaths(deaths: { readonly count: number }, nowMs: number): void;
+  /** Logs a seek. A seek to `previous` undoes it. */
+  reportMove(move: {
+    readonly stream: string;
+    readonly group: string;
+    readonly previous: number;
+    readonly next: number;
+  }): void;
   /** Counts and logs that a large message stays in a queue, because it cannot go where it was meant to (SPEC AM19). */
   reportOversized(details: {
     readonly reason: 'function' | 'push' | 'stream' | 'destinations' | 'mqtt_members';
@@ -164,7 +171,10 @@ function throttledLog(telemetry: Telemetry | undefined, linesMax: number) {
 function dropMetrics(
   meter: Meter,
   telemetry: Telemetry | undefined,
-): Pick<LogMetrics, 'dropped' | 'reportDrop' | 'reportDeaths' | 'reportLostDeadLetters'> {
+): Pick<
+  LogMetrics,
+  'dropped' | 'reportDrop' | 'reportDeaths' | 'reportMove' | 'reportLostDeadLetters'
+> {
   const counters = meter.counters({
     name: 'varve_dropped_total',
     help: 'Messages dropped by a routing, queue, dead-letter or retention rule, or lost by storage.',
@@ -194,6 +204,7 @@ function dropMetrics(
   return {
     dropped,
     reportDeaths: (deaths, nowMs) => logDeath('messages_dead', deaths, nowMs),
+    reportMove: (move) => telemetry?.warn('group_moved', move),
     reportLostDeadLetters(drop, nowMs) {
       dropped[drop.reason].add(drop.count);
       logLoss(isAskedFor(drop.reason) ? 'messages_discarded' : 'messages_dropped', drop, nowMs);

@@ -101,3 +101,17 @@ test('C11: a message prints its body, and names its offset if that is not JSON',
   expect(() => messages[1].json()).toThrow(SyntaxError);
   expect(() => messages[1].json()).toThrow('at offset 1');
 });
+
+test.for([
+  ['{"p":1.0,"2":[1e3,-0.0,0.10,1.5E-7]}', 'json'],
+  ['"\\u00e9 \\" 9007199254740993"', 'json'],
+  ['["\\\\",0.12345678901234567890]', 'text'],
+  ['1e400', 'text'],
+  ['1e-400', 'text'],
+])('C11: the body %s prints as %s', async ([text, field], { api }) => {
+  const stream = clientOf(api).stream('s');
+  await stream.publish({ text, contentType: 'application/json' }, { create: true });
+  const [message] = await all(stream.read());
+
+  expect(Object.keys(JSON.parse(JSON.stringify(message)))).toContain(field);
+});

@@ -1,5 +1,7 @@
 /** Where the client's readers start, and what they report about it. */
 import { expect, vi } from 'vitest';
+import { newestStart } from '../../../lib/client/newest.ts';
+import { loadTracked } from '../../../lib/client/read.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { all, clientOf, interceptedFetch, offsets, take } from '../../support/client/client-api.ts';
 import { store, storedOf } from '../../support/consumers/consumer-steps.ts';
@@ -157,4 +159,88 @@ test('C10: the start that another reader stored first wins', async ({ api }) => 
   );
 
   expect([page.start, await storedOf(api, 'c')]).toEqual([2, 2]);
+});
+
+const PAST_THE_END = [1_767_225_600_000, 99, 'ts:2999-01-01T00:00:00Z', 'ts:1767225600000000'];
+
+test.for(PAST_THE_END)(
+  'C10: follow() does not store the start %s',
+  async (fromDefault, { api }) => {
+    await retained(api, 0, 3);
+    const abort = new AbortController();
+    const fetch = interceptedFetch(api, (call) => {
+      if (call.includes('from=3')) abort.abort();
+    });
+    const stream = clientOf(api, { fetch }).stream('s');
+
+    await all(stream.follow({ consumer: 'c', fromDefault, signal: abort.signal }));
+
+    expect(await storedOf(api, 'c')).toBe('no_stored_offset');
+  },
+);
+
+test.for(PAST_THE_END)(
+  'C10: consume() says that it stores the start %s',
+  async (fromDefault, { api }) => {
+    await retained(api, 0, 3);
+    const onWarning = vi.fn();
+    const stream = clientOf(api, { onWarning }).stream('s');
+
+    await all(stream.consume({ name: 'c', fromDefault, stopWhenIdle: true }));
+
+    expect(await storedOf(api, 'c')).toBe(3);
+    expect(onWarning.mock.lastCall[0]).toMatch(/"c" stores offset 3.*varve consumers seek/);
+  },
+);
+
+test('C10: a start that meets a gap is stored before the gap', async () => {
+  const gap = { requested: 2, firstAvailable: 5, missing: 3, lost: true };
+  const load = vi.fn(async () => ({ hasRelativeStart: true, start: 5, gap }));
+
+  await loadTracked(load, { consumer: 'c' });
+
+  expect(load.mock.lastCall[0].commit).toBe(2);
+});
+
+test('O21: newest starts at lost messages, unless enough later ones match', async () => {
+  const gap = { requested: 0, firstAvailable: 5, missing: 5, lost: true };
+  const load = async ({ from }) =>
+    from === 'next' ? { start: 9 } : { gap, messages: [{ offset: 7 }], next: 9 };
+
+  expect(await newestStart(load, { key: 'k', newest: 1 })).toMatchObject({ from: 7 });
+  expect(await newestStart(load, { key: 'k', newest: 2 })).toMatchObject({ from: 0 });
+});
+
+/** Reads the newest two of five messages, and calls `change` between the search and the read. */
+async function newestAfter(api, change) {
+  const stream = clientOf(api).stream('s');
+  const publish = () =>
+    stream.publish(
+      keyed(5, () => 'k'),
+      { create: true },
+    );
+  await publish();
+  const fetch = interceptedFetch(api, async (call) => {
+    if (call.includes('from=3')) await change(stream, publish);
+  });
+  return offsets(await all(clientOf(api, { fetch }).read({ stream: 's', key: 'k', newest: 2 })));
+}
+
+test('O21: newest leaves out messages that arrive during the search', async ({ api }) => {
+  expect(await newestAfter(api, (_, publish) => publish())).toEqual([3, 4]);
+});
+
+test('O21: newest fails if the stream is recreated after the search', async ({ api }) => {
+  await expect(
+    newestAfter(api, (stream, publish) => stream.delete().then(publish)),
+  ).rejects.toMatchObject({ code: 'stream_recreated' });
+});
+
+test('O21: newest takes a future until without a warning', async ({ api }) => {
+  await retained(api, 0, 3);
+  const onWarning = vi.fn();
+
+  await all(clientOf(api, { onWarning }).read({ stream: 's', newest: 1, until: new Date('2999') }));
+
+  expect(onWarning).not.toHaveBeenCalled();
 });

@@ -1,14 +1,16 @@
 /** Warnings about positions outside the stream, for reads and groups. */
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import { READ_FORMATS } from '../../../lib/http/read/read-format.ts';
 import { createCrossOrigin } from '../../../lib/http/shared/cross-origin.ts';
 import openApi from '../../golden/openapi.json' with { type: 'json' };
-import { test } from '../../support/api-test.ts';
+import { inProcess, test } from '../../support/api-test.ts';
 import { clientOf, offsets } from '../../support/client/client-api.ts';
+import { whileTimePasses } from '../../support/groups/group-steps.ts';
 import { filter, S, steps, warned } from '../../support/input-steps.ts';
 import { range, retained } from '../../support/read/read-steps.ts';
 
 const G = `${S}/groups/g`;
+const localTest = inProcess('its clock, log and store');
 const MS = 1_767_225_600_000;
 const FORMATS = [...READ_FORMATS.filter((format) => format !== 'json'), 'ndjson&follow=true'];
 
@@ -60,7 +62,7 @@ test.for([
   const moved = await call(`POST ${G}/seek`, { from });
 
   expect([moved.next, ...warned(moved)]).toEqual([10, `${code} from`]);
-  expect(moved.warnings[0].message).toMatch(/skips 7 messages.*seek to 3$/);
+  expect(moved.warnings[0].message).toMatch(/skips 7 messages.*seek to 3\b/);
   for (const meant of [3, 10, 'first', 'next', '1h', -99])
     expect(warned(await call(`POST ${G}/seek`, { from: meant }))).toEqual([]);
 });
@@ -121,3 +123,90 @@ test.for(['start', 'seek'])(
     expect((await group.describe()).lag.messages).toBe(20);
   },
 );
+
+/** The warnings of each kind of request that takes a position. */
+async function warningsAt(api, from) {
+  const { call, get } = steps(api);
+  await call(`DELETE ${G}`);
+  const events = await api.open(`GET ${S}/messages?as=sse&from=${from}`);
+  await events.body.cancel();
+  const responses = [
+    await call(`PUT ${G}`, { start: from }),
+    await get(`consumer=c&from_default=${from}`),
+    await call(`POST ${G}/seek`, { from }),
+    await call(`GET ${S}/offsets?from=${from}`),
+    await get(`from=${from}&on_gap=error&on_future=error`),
+    { warnings: JSON.parse(events.headers.get('varve-warnings') ?? '[]') },
+  ];
+  return responses.flatMap(warned);
+}
+
+const everywhere = (code) =>
+  ['start', 'from_default', 'from', 'from', 'from', 'from'].map((field) => `${code} ${field}`);
+
+localTest('IN6: a time over a minute ahead gets a warning', async ({ api }) => {
+  await retained(api, 0, 3);
+  const limitMs = api.clock.nowMs() + 60_000;
+
+  expect(await warningsAt(api, `ts:${limitMs}`)).toEqual([]);
+  expect(await warningsAt(api, `ts:${limitMs + 1}`)).toEqual(everywhere('time_in_future'));
+});
+
+localTest('O8: a time gets a warning if messages since then may be deleted', async ({ api }) => {
+  await retained(api, 0, 3);
+  const stream = clientOf(api).stream('s');
+  await api.clock.advance(5_000);
+  await stream.publish({ json: 3 });
+  expect(await warningsAt(api, '1h')).toEqual([]);
+
+  for (const first of [2, 4]) {
+    await stream.trim(first);
+    expect(await warningsAt(api, '1h')).toEqual(everywhere('time_trimmed'));
+    expect(await warningsAt(api, '1s')).toEqual([]);
+    await api.clock.advance(5_000);
+  }
+});
+
+localTest('O19: a repeated seek refers to the log, which has the first move', async ({ api }) => {
+  await retained(api, 0, 10);
+  const { call } = steps(api);
+  await call(`PUT ${G}`, { start: 3 });
+
+  await call(`POST ${G}/seek`, { from: 99 });
+  const { warnings } = await call(`POST ${G}/seek`, { from: 99 });
+
+  expect(warnings[0].message).toMatch(/group_moved.*seek to first/);
+  expect(api.warnings).toEqual([
+    { event: 'group_moved', stream: 's', group: 'g', previous: 3, next: 10 },
+  ]);
+});
+
+localTest('O19: the offset that undoes a seek is that of its first attempt', async ({ api }) => {
+  await retained(api, 0, 10);
+  const { call } = steps(api);
+  await call(`PUT ${G}`, { start: 3 });
+  const { groups } = api.components;
+  vi.spyOn(groups, 'seek').mockImplementationOnce(async (...request) => {
+    await groups.seek(...request);
+    return 'conflict';
+  });
+
+  const { warnings } = await whileTimePasses(api, call(`POST ${G}/seek`, { from: 99 }));
+
+  expect(warnings[0].message).toContain('seek to 3');
+});
+
+test.for([
+  [9_999, 'offset_past_tail'],
+  ['ts:2999-01-01T00:00:00Z', 'time_in_future'],
+])('O19: a repeated declaration at %s warns again', async ([start, code], { api }) => {
+  await retained(api, 0, 10);
+  const { call } = steps(api);
+  await call(`PUT ${G}`, { start });
+
+  const again = await call(`PUT ${G}`, { start });
+
+  expect([again.clamped, ...warned(again)]).toEqual([undefined, `${code} start`]);
+  expect(again.warnings[0].message).toMatch(/did not move.*seek to first/);
+  expect(warned(await call(`PUT ${G}`, { start: 10 }))).toEqual([]);
+});

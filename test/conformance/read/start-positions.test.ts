@@ -22,12 +22,15 @@ describe('an empty stream', () => {
     ['O3: next', 'next', 'only messages published after this request'],
     ['O6: 0', '0', 'the offset asked for'],
     ['O7: -100', '-100', '100 before the end'],
-    ['O8: a day ahead', 'ts:2026-11-30T10:00:00Z', 'first message at or after 1796032800000'],
+    ['O8: a future time', 'ts:2100-01-01T00:00:00Z', 'first message at or after 4102444800000'],
     ['O9: the last hour', 'ago:1h', 'first message at or after 1h ago'],
   ] as const)('%s resolves to 0, without a gap or clamping', async ([, from, why], { api }) => {
     await createStream(api);
     const resolved = { from, offset: 0, why };
-    const expected = { resolved, first: 0, next: 0, stream_id: ID, status: 200 };
+    const warnings = from.startsWith('ts:')
+      ? [expect.objectContaining({ code: 'time_in_future' })]
+      : undefined;
+    const expected = { resolved, first: 0, next: 0, stream_id: ID, status: 200, warnings };
 
     expect(await resolve(api, { from })).toEqual(expected);
     expect(await readPage(api, { from })).toEqual({
@@ -39,6 +42,7 @@ describe('an empty stream', () => {
       resolved,
       stream_id: ID,
       poll_after_ms: 1_000,
+      warnings,
     });
   });
 
