@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { paceOf } from '../../lib/console/groups/pace.ts';
 import { troubledNames } from '../../lib/console/health/survey.ts';
 import {
+  headerPairs,
   indentJson,
   keyFilter,
   parseFilter,
@@ -24,6 +25,10 @@ test.for([
   ['a growing backlog', [0, 200], [900, 950], { rate: 20 }],
   ['a late worker', [0, 0, 100], [900, 900, 800], { rate: 10, leftMs: 80_000 }],
   ['a seek backwards', [900, 0, 100], [0, 900, 800], { rate: 10, leftMs: 80_000 }],
+  ['a seek forwards', [0, 100, 9_000], [9_900, 9_800, 900], {}],
+  ['work after a seek', [0, 9_000, 9_100], [9_900, 900, 800], { rate: 10, leftMs: 80_000 }],
+  ['a short pause', [0, 300, 300, 300], [900, 600, 600, 600], { rate: 10, leftMs: 60_000 }],
+  ['a stopped worker', [0, 300, 300, 300, 300], [900, 600, 600, 600, 600], { rate: 0 }],
 ])('the pace of a group with %s', ([, positions, lags, pace]) => {
   const samples = positions.map((finished, at) => ({
     seconds: 10 * at,
@@ -71,4 +76,10 @@ varve_queue_dead_lettering{queue="blocked"} 2`;
 
   expect(troubledNames('streams', metrics)).toEqual(['retrying', 'unattended', 'a"} \\']);
   expect(troubledNames('queues', metrics)).toEqual(['blocked']);
+});
+
+test('lists headers as pairs, with exact numbers', () => {
+  expect(headerPairs('{"type":"Opened","n":9007199254740993,"a":{"b":"c:d"}}')).toBe(
+    'type=Opened, n=9007199254740993, a={b=c:d}',
+  );
 });

@@ -7,12 +7,13 @@ import { count, plural } from '../../health/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { CreateGroup, EditGroup, groupOf, type Parent } from '../editing/resources.tsx';
 import { Findings } from '../health/findings.tsx';
+import { forgetSamples } from '../health/history.ts';
 import { position } from '../shared/format.ts';
 import { Action, Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Fields, Heading, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
-import type { GroupStatus } from '../streams/stream-status.ts';
+import { type GroupStatus, seriesOf } from '../streams/stream-status.ts';
 import { Deliveries } from './deliveries.tsx';
 import { observeProgress, Progress } from './progress.tsx';
 import { PushCard } from './push.tsx';
@@ -80,12 +81,12 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
           </>
         }
       >
-        {loaded.data && <Actions group={group} info={loaded.data} />}
+        {loaded.data && <Actions source={source} group={group} info={loaded.data} />}
       </Heading>
       <Await value={loaded}>
         {(info) => (
           <>
-            <Progress source={source} group={group} info={info} />
+            <Progress parent={parent} source={source} group={group} info={info} />
             <Fields
               style="stats"
               values={{
@@ -137,7 +138,15 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
   );
 }
 
-function Actions({ group, info }: { group: Group; info: GroupInfo }): VNode {
+function Actions({
+  source,
+  group,
+  info,
+}: {
+  source: string;
+  group: Group;
+  info: GroupInfo;
+}): VNode {
   return (
     <>
       {info.dead > 0 && (
@@ -172,6 +181,7 @@ function Actions({ group, info }: { group: Group; info: GroupInfo }): VNode {
         title={`Move ${info.name}?`}
         run={async ({ from = '' }) => {
           await group.seek(position(from));
+          forgetSamples(seriesOf(source, info));
           return `Moved to ${from}.`;
         }}
       >

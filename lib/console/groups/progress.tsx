@@ -4,15 +4,16 @@ import type { GroupInfo } from '../../client/connect.ts';
 import { isHeld, severity, stateOf } from '../../health/diagnosis.ts';
 import { type DescribedGroup, firstHeld, heldText } from '../../health/held.ts';
 import { count, duration } from '../../health/units.ts';
+import type { Parent } from '../editing/resources.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
 import { record, type Sample } from '../health/history.ts';
 import { Card, Fields, Problem } from '../shared/layout.tsx';
 import { withQuery } from '../shared/location.ts';
-import { usePoll } from '../shared/polling.ts';
+import { cached, usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 import { finishedBy, type GroupStatus, seriesOf, withFindings } from '../streams/stream-status.ts';
 import { idOf } from './deliveries.tsx';
-import { paceOf } from './pace.ts';
+import { type Pace, paceOf } from './pace.ts';
 
 interface GroupProgress extends GroupStatus {
   /** The offsets that the group is done with, and the stream's next one. Both are sums over partitions. */
@@ -44,10 +45,34 @@ function stateText({ findings, position, end }: GroupProgress, leftMs: number | 
   return leftMs === undefined ? 'behind' : 'catching up';
 }
 
-export function Progress(described: DescribedGroup & { readonly info: GroupProgress }): VNode {
-  const { info } = described;
-  const { findings, position, end, samples } = info;
-  const { rate, leftMs } = paceOf(samples);
+/** Under stream order, each dead message stops a whole stream or partition. */
+function currentPace(info: GroupProgress): Pace {
+  const isStopped =
+    isHeld(info) &&
+    info.settings['ordering'] === 'stream' &&
+    info.dead >= (info.partitions?.length ?? 1);
+  return isStopped ? { rate: 0 } : paceOf(info.samples);
+}
+
+/** The first retained offset, summed over partitions. */
+async function loadFirst([kind, source]: Parent): Promise<number> {
+  if (kind !== 'super-streams') return (await client.stream(source).describe()).first;
+  const { partitions } = await client.superStream(source).describe();
+  return partitions.reduce((sum, { first }) => sum + first, 0);
+}
+
+function Bar({ parent, info }: { parent: Parent; info: GroupProgress }): VNode | null {
+  const { data: first } = usePoll(() => cached(`first ${parent}`, () => loadFirst(parent)));
+  if (first === undefined) return null;
+  return <progress aria-label="Position" value={info.position - first} max={info.end - first} />;
+}
+
+export function Progress(
+  described: DescribedGroup & { readonly parent: Parent; readonly info: GroupProgress },
+): VNode {
+  const { parent, info } = described;
+  const { findings, position, end } = info;
+  const { rate, leftMs } = currentPace(info);
   const hasEstimate = leftMs && severity(findings) < 2 && info.push?.state !== 'paused';
   return (
     <Card title="Progress" tools={<Findings findings={findings} />}>
@@ -62,7 +87,7 @@ export function Progress(described: DescribedGroup & { readonly info: GroupProgr
           'Time left': hasEstimate ? duration(leftMs) : '–',
         }}
       />
-      {position < end && <progress aria-label="Position" value={position} max={end} />}
+      {position < end && <Bar parent={parent} info={info} />}
     </Card>
   );
 }

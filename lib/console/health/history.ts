@@ -58,6 +58,10 @@ export function record(id: string, counts: Counts): readonly Sample[] {
   return samples;
 }
 
+export function forgetSamples(id: string): void {
+  series.delete(id);
+}
+
 /** A short stand-in for a long list of ids. */
 export function digest(ids: readonly string[]): string {
   return `${[...ids.join()].reduce((hash, letter) => (hash * 31 + letter.charCodeAt(0)) % 2 ** 45, 0)}`;

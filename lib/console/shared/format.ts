@@ -16,6 +16,15 @@ export function valueText(value: unknown): string {
   return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }
 
+/** `type=Opened, version=2`. Works on the text, because parsing would round large numbers. */
+export function headerPairs(headersText: string): string {
+  return headersText.slice(1, -1).replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[,:]|\s+/g, (token) => {
+    if (token.startsWith('"')) return JSON.parse(token);
+    if (token === ',') return ', ';
+    return token === ':' ? '=' : '';
+  });
+}
+
 /** A read position. A time without a zone is local. */
 export function position(input: string): number | string {
   const text = input.trim();

@@ -144,7 +144,7 @@ interface TableProps<Row> {
   columns: readonly (readonly [
     heading: string,
     cell: (row: Row) => Children,
-    style?: 'number' | 'nowrap' | 'unbroken' | 'preview',
+    style?: 'number' | 'nowrap' | 'wide' | 'unbroken' | 'preview',
   ])[];
   empty?: Children;
   selected?: string | undefined;

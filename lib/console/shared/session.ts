@@ -1,5 +1,5 @@
 /** The connection to the service that served the page. The credentials last as long as the tab. */
-import { type ConnectOptions, connect } from '../../client/connect.ts';
+import { type Client, type ConnectOptions, connect } from '../../client/connect.ts';
 
 export const BASE_URL = location.origin + location.pathname.replace(/\/$/, '');
 const STORAGE_KEY = `varve credentials ${BASE_URL}`;
@@ -13,19 +13,26 @@ export const credentials: Credentials | null = JSON.parse(
 /** Emits `unauthenticated` after a 401, `warning`, `done` after an action, and `change` to make every view reload. */
 export const events = new EventTarget();
 
-export const client = connect({
-  url: BASE_URL,
-  ...credentials,
-  // Errors show immediately, and the next poll is the retry.
-  retry: { attempts: 1 },
-  onWarning: (detail) => events.dispatchEvent(new CustomEvent('warning', { detail })),
-  async fetch(input, init) {
-    // Messages must not outlive a purge or a sign-out in the browser's cache.
-    const response = await fetch(input, { ...init, cache: 'no-store' });
-    if (response.status === 401) events.dispatchEvent(new Event('unauthenticated'));
-    return response;
-  },
-});
+export const client = clientWith((detail) =>
+  events.dispatchEvent(new CustomEvent('warning', { detail })),
+);
+
+/** For requests whose warnings do not belong to an action. */
+export function clientWith(onWarning: (message: string) => void): Client {
+  return connect({
+    url: BASE_URL,
+    ...credentials,
+    // Errors show immediately, and the next poll is the retry.
+    retry: { attempts: 1 },
+    onWarning,
+    async fetch(input, init) {
+      // Messages must not outlive a purge or a sign-out in the browser's cache.
+      const response = await fetch(input, { ...init, cache: 'no-store' });
+      if (response.status === 401) events.dispatchEvent(new Event('unauthenticated'));
+      return response;
+    },
+  });
+}
 
 export function refresh(): void {
   events.dispatchEvent(new Event('change'));

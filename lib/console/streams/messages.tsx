@@ -3,14 +3,14 @@ import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Message, StreamInfo } from '../../client/connect.ts';
 import { count } from '../../health/units.ts';
-import { parseFilter, position, time } from '../shared/format.ts';
+import { headerPairs, parseFilter, position, time } from '../shared/format.ts';
 import { Form, Input } from '../shared/forms.tsx';
 import { KeyLink } from '../shared/key-link.tsx';
 import { Await, Badge, Card, Problem, Table } from '../shared/layout.tsx';
 import { currentQuery, navigate, withQuery } from '../shared/location.ts';
 import { bodyText, contains, StoredMessage } from '../shared/message.tsx';
 import { type Loaded, useEvent, usePoll, useVisible } from '../shared/polling.ts';
-import { client, events } from '../shared/session.ts';
+import { clientWith, events } from '../shared/session.ts';
 
 const ROWS = 50;
 /** How far back a filtered tail starts, and how many messages one search for text downloads. */
@@ -62,7 +62,12 @@ export function Messages({ info }: { info: StreamInfo }): VNode {
 }
 
 /** Disconnects while inactive, and starts again from the latest messages. */
-function useTail(stream: string, filter: string, isActive: boolean): Loaded<Message[]> {
+function useTail(
+  stream: string,
+  filter: string,
+  isActive: boolean,
+): Loaded<Message[]> & { readonly warnings: readonly string[] } {
+  const [warnings, setWarnings] = useState<readonly string[]>([]);
   const [state, setState] = useState<Loaded<Message[]>>({});
   const changes = useEvent(events, 'change');
   useEffect(() => {
@@ -75,6 +80,7 @@ function useTail(stream: string, filter: string, isActive: boolean): Loaded<Mess
       setState({ data: latest.toReversed() });
     };
     const follow = async () => {
+      const client = clientWith((text) => setWarnings((all) => [...new Set(all).add(text)]));
       const from = filter ? -FILTER_WINDOW : -ROWS;
       for await (const message of client.follow({
         stream,
@@ -97,12 +103,24 @@ function useTail(stream: string, filter: string, isActive: boolean): Loaded<Mess
       clearTimeout(timer);
     };
   }, [stream, filter, isActive, changes]);
-  return state;
+  return { ...state, warnings };
+}
+
+function ReadWarnings({ warnings }: { warnings: readonly string[] }): VNode {
+  return (
+    <>
+      {warnings.map((text) => (
+        <p key={text} class="notice warn">
+          Warning: {text}.
+        </p>
+      ))}
+    </>
+  );
 }
 
 function Tail({ info, filter }: { info: StreamInfo; filter: string }): VNode {
   const [isPaused, setPaused] = useState(false);
-  const { data = [], error } = useTail(info.name, filter, useVisible() && !isPaused);
+  const { data = [], error, warnings } = useTail(info.name, filter, useVisible() && !isPaused);
   const isLive = !isPaused && !error;
   return (
     <Card
@@ -117,6 +135,7 @@ function Tail({ info, filter }: { info: StreamInfo; filter: string }): VNode {
       }
     >
       <Problem error={error} />
+      <ReadWarnings warnings={warnings} />
       {filter && info.messages > FILTER_WINDOW && (
         <p class="notice plain">
           This covers the last {count(FILTER_WINDOW)} of {count(info.messages)} messages.{' '}
@@ -146,10 +165,12 @@ interface Selection {
 async function find({ info, from, filter, text }: Selection, signal: AbortSignal) {
   const result = {
     messages: [] as Message[],
+    warnings: [] as string[],
     missing: 0,
     seen: 0,
     next: undefined as number | undefined,
   };
+  const client = clientWith((warning) => result.warnings.push(warning));
   const limit = text ? FILTER_WINDOW : ROWS;
   const onGap = (gap: { missing: number }) => {
     result.missing += gap.missing;
@@ -185,8 +206,9 @@ function History(selection: Selection): VNode {
       }
     >
       <Await value={loaded}>
-        {({ messages, missing, seen, next }) => (
+        {({ messages, warnings, missing, seen, next }) => (
           <>
+            <ReadWarnings warnings={warnings} />
             {missing > 0 && (
               <p class="notice warn">Messages that are no longer stored: {count(missing)}.</p>
             )}
@@ -232,8 +254,8 @@ function Older({ first, before = 0 }: { first: number; before: number | undefine
 
 const HEADERS_COLUMN = [
   'Headers',
-  ({ headersText }: Message) => <code>{headersText.slice(1, -1).slice(0, 200)}</code>,
-  'nowrap',
+  ({ headersText }: Message) => <code>{headerPairs(headersText).slice(0, 200)}</code>,
+  'wide',
 ] as const;
 
 export function MessageTable({

@@ -4,7 +4,7 @@ import { diagnoseGroup, type Finding } from '../../health/diagnosis.ts';
 import { loadEach, optional } from '../../health/loading.ts';
 import { digest, extended, record, type Sample, stalledMs } from '../health/history.ts';
 import { cached } from '../shared/polling.ts';
-import { client } from '../shared/session.ts';
+import { client, clientWith } from '../shared/session.ts';
 
 export const READERS_MAX = 100;
 const PAST_MINUTES = 10;
@@ -97,7 +97,8 @@ export async function loadPast(
 ): Promise<Sample[]> {
   const now = Date.now() / 1_000;
   const minutes = Array.from({ length: PAST_MINUTES }, (_, at) => PAST_MINUTES - at);
-  const offsets = await loadEach(minutes, signal, (ago) => client.stream(name).resolve(`${ago}m`));
+  const stream = clientWith(() => {}).stream(name);
+  const offsets = await loadEach(minutes, signal, (ago) => stream.resolve(`${ago}m`));
   return offsets.reduce<Sample[]>((samples, offset, at) => {
     // Retention may have dropped the messages of that time.
     const published = first > 0 && offset <= first ? null : offset;

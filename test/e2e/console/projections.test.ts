@@ -27,13 +27,14 @@ test('S25: a rebuild shows its progress, and the message that holds it', async (
   const errorType = 'InvalidPayload';
   await claim.nack(claim.messages, { terminal: true, reason: 'unknown type', errorType });
   await textOf(progress).toMatch(/offset 900, key " <ada>": .*unknown type.*State\s+held.*900 of/s);
+  expect(await progress.textContent()).toContain('Per second0Time');
   await follow(page, 'this message');
   await textOf(region(page, 'Messages')).toContain('<ada>');
   await audit(page, 'held');
 
   await follow(page, '<ada>');
   await textOf(region(page, 'Messages from first')).toMatch(
-    /<ada>\s+"type":"Deposited"\s+\{"cents":0\}/,
+    /<ada>\s+type=Deposited\s+\{"cents":0\}/,
   );
   await follow(page, 'Go live');
   await textOf(region(page, 'Latest messages')).toContain('the last 10,000 of 11,000');
@@ -59,4 +60,35 @@ test('a super stream has a size and messages', async ({ page, url, varve }) => {
   await page.getByLabel('Partition').selectOption('clicks-1');
   await expect.poll(() => page.getByRole('link', { name: 'ada' }).count()).toBe(2);
   await audit(page, 'super-stream-messages');
+});
+
+test('a trimmed stream shows warnings, headers and the retained progress', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const stream = varve.stream('trimmed');
+  const headers = { tenant: 'northern-branch', source: 'mobile', type: 'Opened' };
+  await stream.publish(
+    events(100, 'ada').map((one) => ({ ...one, headers })),
+    { create: true },
+  );
+  await stream.trim(80);
+  await stream.group('g').declare();
+  await page.setViewportSize({ width: 1_360, height: 900 });
+  await page.goto(`${url}/#/streams/trimmed/messages?from=1h`);
+  await textOf(region(page, 'Messages from 1h')).toContain('may have been deleted');
+  const cell = page.getByRole('cell', { name: 'type=Opened' }).first();
+  expect(await cell.evaluate((one) => one.scrollWidth - one.clientWidth)).toBe(0);
+  await audit(page, 'read-warning');
+  await page.goto(`${url}/#/streams/trimmed/messages?filter={"type":[]}`);
+  await textOf(region(page, 'Latest messages')).toContain('Warning:');
+
+  await page.goto(`${url}/#/streams/trimmed/groups/g`);
+  const progress = region(page, 'Progress');
+  await textOf(progress).toMatch(/Per second\s+0/);
+  await act(page, 'Seek', { 'Offset or time': '85' });
+  await textOf(progress).toContain('85 of 100');
+  expect(await progress.textContent()).toMatch(/State\s*behind/);
+  expect(await page.getByRole('progressbar').evaluate((bar) => bar.position)).toBe(0.25);
 });
