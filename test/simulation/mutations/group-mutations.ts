@@ -191,8 +191,8 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: SETTLE,
-        find: 'isOrdered ? successorsInKey(unselected, selected, keyOf)',
-        replace: 'isOrdered && !keyOf ? successorsInKey(unselected, selected, keyOf)',
+        find: 'isOrdered ? successorsInKey(unselected, selected, orderKeyOf)',
+        replace: 'isOrdered && !keyOf ? successorsInKey(unselected, selected, orderKeyOf)',
       },
     ],
   },

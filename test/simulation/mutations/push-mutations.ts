@@ -225,7 +225,7 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: 'lib/core/push/push-picker.ts',
-        find: "choice === undefined || view.settings.mode === 'single_active'",
+        find: 'choice === undefined || isSerial(view.settings)',
         replace: 'choice === undefined',
       },
     ],
