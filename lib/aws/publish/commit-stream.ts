@@ -34,7 +34,7 @@ import type { PlannedCommit } from './planned-commit.ts';
 import { storeNewNames } from './publisher-list.ts';
 import { loadSide, mergePublishers, NO_SIDE, type Side } from './publisher-side.ts';
 import { outcomeUnknown, recoverCommit } from './recover-commit.ts';
-import { REFS_PER_INDEX_ITEM, spillWhile } from './spill-refs.ts';
+import { isSpillStarved, spillFullItems } from './spill-refs.ts';
 
 const ATTEMPTS_MAX = 32;
 /** Spreads the attempts over several seconds. */
@@ -181,6 +181,10 @@ async function tryRun(context: AwsContext, run: Run): Promise<AttemptResult> {
   if (snapshot.stream === undefined) return await tryCreation(context, run);
 
   const { stream } = snapshot;
+  if (isSpillStarved(context, stream.tail)) {
+    if (snapshot.isFresh) await spillFullItems(context, stream);
+    return await replanned(context, run, {});
+  }
   const [side, values] = await Promise.all([
     neededSide(context, stream, appends),
     loadValues(context, stream, { appends, earlier: run.values }),
@@ -388,9 +392,7 @@ async function afterConflict(
   { stream: now, changed }: CommitConflict,
 ): Promise<AttemptResult> {
   const isFull = now !== undefined && now.tail.refs.length >= REFS_MAX;
-  const stream = isFull
-    ? await spillWhile(context, now, ({ refs }) => refs.length >= REFS_PER_INDEX_ITEM)
-    : now;
+  const stream = isFull ? await spillFullItems(context, now) : now;
   return { kind: 'again', snapshot: { stream, isFresh: true }, object, changed };
 }
 

@@ -17,11 +17,31 @@ export const REFS_PER_INDEX_ITEM = 16;
 /** Fits in one write unit with one publisher, and halves the number of bundles (PROTOCOL R26). */
 const EXPRESS_REFS_PER_INDEX_ITEM = 32;
 const ATTEMPTS_MAX = 8;
+const THROTTLED_MS = 60_000;
+/** As long as a throttled write is retried. In a stream that is only busy, refs are much younger. */
+const STARVED_MS = 5_000;
 
 /** The number of refs at which the tail spills. */
 export function refsPerIndexItem({ refs, publishers, valuesRecorded, journal }: Tail): number {
   const hasRoom = publishers.size <= 1 && valuesRecorded === 0 && !journal?.hashes.length;
   return hasRoom && refs[0]?.isExpress ? EXPRESS_REFS_PER_INDEX_ITEM : REFS_PER_INDEX_ITEM;
+}
+
+/**
+ * Whether spills have lost their place to commits in a throttled table. The tail is then about to cost a second
+ * write unit, which would keep the table throttled, so a commit spills it first (PROTOCOL R35).
+ */
+export function isSpillStarved({ clock, throttledMs }: AwsContext, tail: Tail): boolean {
+  const excess = tail.refs[refsPerIndexItem(tail) + REFS_PER_INDEX_ITEM - 1];
+  if (excess === undefined || clock.elapsedMs() - throttledMs() > THROTTLED_MS) return false;
+  return clock.nowMs() - excess.timeMs > STARVED_MS;
+}
+
+export function spillFullItems(
+  context: AwsContext,
+  stream: CachedStream,
+): Promise<CachedStream | undefined> {
+  return spillWhile(context, stream, ({ refs }) => refs.length >= REFS_PER_INDEX_ITEM);
 }
 
 /** Returns the updated stream, or undefined if it is gone. */

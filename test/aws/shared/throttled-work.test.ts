@@ -1,5 +1,6 @@
 /** Work that a throttled table interrupts continues where it stopped, and pays for no write twice (PROTOCOL R35). */
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { append, createStream, publish, STREAM } from '../../contract/contract-steps.ts';
 import { bodiesIn, holding, releaseAt } from '../../contract/delayed/timer-steps.ts';
@@ -53,6 +54,23 @@ test('a full journal is spilled by publishes that each get a few writes through'
 
   expect(written).toHaveLength(200);
   expect(await store.log.tail(STREAM)).toMatchObject({ next: 201 });
+});
+
+test.for([
+  ['first', 6_000, 0, 1],
+  ['later, in a stream that is only busy', 0, 0, 33],
+  ['later, in a table that is not throttled', 6_000, Number.NEGATIVE_INFINITY, 33],
+])('a publish spills a long tail %s', async ([, ageMs, throttledMs, refs]) => {
+  const store = openMemoryAws();
+  await createStream(store);
+  const starved = rationed(store, (method, { item }) => method === 'put' && item.k.S[0] === 'I');
+  const send = (instance) => publish(instance, append(batchOf('m'), { timeMs: START_MS }));
+  for (let sent = 0; sent < 32; sent++) await send(starved.open(0));
+  await store.clock.advance(ageMs);
+
+  await send(store.another({ throttledMs: () => throttledMs }));
+
+  expect((await store.table.get(tailKey(STREAM))).r.L).toHaveLength(refs);
 });
 
 test('an express flush deletes each item once', async () => {
