@@ -11,15 +11,13 @@ import { tailKey } from '../shared/table-key.ts';
 import { decodeIndexItem, encodeIndexItem } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
+import { isStarved } from './overload.ts';
 
 /** At about 22 bytes each, this many refs and eight publishers fit in one write unit. */
 export const REFS_PER_INDEX_ITEM = 16;
 /** Fits in one write unit with one publisher, and halves the number of bundles (PROTOCOL R26). */
 const EXPRESS_REFS_PER_INDEX_ITEM = 32;
 const ATTEMPTS_MAX = 8;
-const THROTTLED_MS = 60_000;
-/** As long as a throttled write is retried. In a stream that is only busy, refs are much younger. */
-const STARVED_MS = 5_000;
 
 /** The number of refs at which the tail spills. */
 export function refsPerIndexItem({ refs, publishers, valuesRecorded, journal }: Tail): number {
@@ -27,14 +25,9 @@ export function refsPerIndexItem({ refs, publishers, valuesRecorded, journal }: 
   return hasRoom && refs[0]?.isExpress ? EXPRESS_REFS_PER_INDEX_ITEM : REFS_PER_INDEX_ITEM;
 }
 
-/**
- * Whether spills have lost their place to commits in a throttled table. The tail is then about to cost a second
- * write unit, which would keep the table throttled, so a commit spills it first (PROTOCOL R35).
- */
-export function isSpillStarved({ clock, throttledMs }: AwsContext, tail: Tail): boolean {
+export function isSpillStarved(context: AwsContext, tail: Tail): boolean {
   const excess = tail.refs[refsPerIndexItem(tail) + REFS_PER_INDEX_ITEM - 1];
-  if (excess === undefined || clock.elapsedMs() - throttledMs() > THROTTLED_MS) return false;
-  return clock.nowMs() - excess.timeMs > STARVED_MS;
+  return excess !== undefined && isStarved(context, excess.timeMs);
 }
 
 export function spillFullItems(

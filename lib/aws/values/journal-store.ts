@@ -9,6 +9,7 @@ import { messageValues } from '../../format/chunk-content.ts';
 import type { Append } from '../../ports/log-store.ts';
 import type { AwsContext } from '../aws-context.ts';
 import type { CommitPlan } from '../publish/commit-plan.ts';
+import { isStarved } from '../publish/overload.ts';
 import { refsPerIndexItem } from '../publish/spill-refs.ts';
 import { bytesValue, listValue, numberValue } from '../shared/attribute.ts';
 import type { TransactionStep } from '../shared/table.ts';
@@ -38,6 +39,8 @@ const CHECKED_MAX = 128;
 const CHECKS_PER_PUBLISHER = 2;
 /** A commit waits while the journal has this many entries, which bounds the tail's size and so each commit's price. */
 const JOURNAL_MAX = 192;
+/** Reached after two spills have failed. A small table would take minutes to spill a full journal. */
+const STARVED_JOURNAL_MAX = 48;
 /** Then the commit is sent anyway, so that publishes without values cannot starve it. */
 const PAUSES_MAX = 3;
 
@@ -118,7 +121,9 @@ class JournalStore implements ValueStore {
   async makeRoom(context: AwsContext, plan: CommitPlan, overloads: number): Promise<Room> {
     if (!recordsAnything(plan)) return 'ready';
     const { tail } = this.#stream;
-    const isFull = (tail.journal?.hashes.length ?? 0) >= JOURNAL_MAX;
+    // Entries have no time, but are spilled about as often as refs.
+    const lengthMax = isStarved(context, tail.timeBelowMs) ? STARVED_JOURNAL_MAX : JOURNAL_MAX;
+    const isFull = (tail.journal?.hashes.length ?? 0) >= lengthMax;
     // An expired or evicted entry would fail the condition on its hash.
     const checked = new Set(this.#checked(plan).map(hashText));
     const stale = journalEntries(tail).findLast(({ hash }) => checked.has(hashText(hash)));

@@ -1,8 +1,9 @@
 /** Work that a throttled table interrupts continues where it stopped, and pays for no write twice (PROTOCOL R35). */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { tailKey } from '../../../lib/aws/shared/table-key.ts';
+import { loadEntries, putAbsentEntries } from '../../../lib/aws/values/entry-items.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
-import { append, createStream, publish, STREAM } from '../../contract/contract-steps.ts';
+import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { bodiesIn, holding, releaseAt } from '../../contract/delayed/timer-steps.ts';
 import { keyed } from '../../contract/publish/value-steps.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
@@ -54,6 +55,27 @@ test('a full journal is spilled by publishes that each get a few writes through'
 
   expect(written).toHaveLength(200);
   expect(await store.log.tail(STREAM)).toMatchObject({ next: 201 });
+});
+
+test('a throttled process spills a journal long before it is full', async () => {
+  const store = openMemoryAws();
+  await createStream(store);
+  const { open } = rationed(store, (method, { item }) => method === 'put' && item.p);
+  await publish(open(0), keyed(names('a', 50), { timeMs: START_MS }));
+  await store.clock.advance(6_000);
+  const throttled = store.another({ throttledMs: () => 0 });
+
+  await whileClockRuns(store, publish(throttled, keyed(['b'], { timeMs: START_MS })));
+
+  expect((await store.table.get(tailKey(STREAM))).vh.L).toHaveLength(1);
+});
+
+test('a continued spill replaces the item of a key that was used before', async () => {
+  const table = createMemoryTable();
+  const earlier = { hash: Buffer.from('hash'), position: 1, number: 0, expiresMs: 1_000 };
+  const later = { ...earlier, position: 9, expiresMs: 9_000 };
+  for (const entry of [earlier, later]) await putAbsentEntries(table, STREAM_ID, [entry]);
+  expect(await loadEntries(table, STREAM_ID, [later.hash])).toEqual([later]);
 });
 
 test.for([

@@ -31,6 +31,7 @@ const { signal } = new AbortController();
 export const LOADS = {
   'plain publishes': {},
   'keyed publishes': { isKeyed: true },
+  'keyed publishes, one a second': { isKeyed: true, rate: 1 },
   'express publishes': { stream: { storage_class: 'express' } },
   'keyed express publishes': { stream: { storage_class: 'express' }, isKeyed: true },
   'keyed publishes with auto_express all': { autoExpress: 'all', isKeyed: true },
@@ -47,7 +48,7 @@ export const OVERLOAD_ROWS = Object.fromEntries(
     `after a spike: ${name}`,
     async ({ seed }) => {
       const stage = createStage(seed, { autoExpress: load.autoExpress });
-      const minutes = await stage.run(runSpike(stage, load, { seed, rate: 5 }));
+      const minutes = await stage.run(runSpike(stage, load, { seed, rate: load.rate ?? 5 }));
       stage.figures();
       return {
         'minutes with failures': 1 + minutes.findLastIndex(({ failed }) => failed > 0),
