@@ -53,7 +53,10 @@ class SteppedRun {
     }
     this.#isHealthy = true;
     // Even a description could set a stalled target going.
-    await (isPushed ? this.#server.time.sleep(RECOVERY_MS) : this.#drain());
+    const recover = () => (isPushed ? this.#server.time.sleep(RECOVERY_MS) : this.#drain());
+    await recover();
+    if (settings.on_failure === 'hold' && (await this.#send('POST', '/redrive', {})).redriven > 0)
+      await recover();
     await this.#audit();
   }
 

@@ -122,11 +122,12 @@ test('CDK4: a note can be acknowledged', () => {
   expect(notes).not.toContain('info varve:timeout');
 });
 
-test('CDK4: the construct annotates in one place', () => {
+test('CDK4: the construct annotates in one place, apart from the warning of a new parameter value', () => {
   const sources = readdirSync('lib/cdk').map((name) => readFileSync(`lib/cdk/${name}`, 'utf8'));
 
   expect(sources.join().match(/\.add(?:Info|Warning|Error|Deprecation)\w*/g)).toEqual([
     '.addInfoV2',
+    '.addWarningV2',
   ]);
 });
 

@@ -23,7 +23,7 @@ import { retryGroupUpdate, saveChange } from './save-change.ts';
 export interface Redriven {
   readonly count: number;
   /** Their successors may have been delivered before them. */
-  readonly isOutOfOrder: boolean;
+  readonly isOutOfOrder?: boolean;
 }
 
 /** A failure may leave some of the messages changed. */
@@ -61,6 +61,7 @@ export async function redriveGroup(
     }
     const { ordering, onFailure } = loaded.entry.settings;
     const count = countOf(done.flat());
-    return { count, isOutOfOrder: count > 0 && ordering !== 'none' && onFailure !== 'hold' };
+    const isOutOfOrder = count > 0 && ordering !== 'none' && onFailure !== 'hold';
+    return { count, ...(isOutOfOrder && { isOutOfOrder }) };
   }).catch((error: unknown) => (done.length > 0 ? afterWrite(error) : Promise.reject(error)));
 }

@@ -61,14 +61,18 @@ describe.each(STORES)('%s', (store) => {
       await declareGroup(api, { start: 'next' }, 'other');
       await api.clock.advance(60_000);
       expect(skipsOf(await dead.post('redrive'))).toEqual({ died_in_group: 2 });
+      const warnings = settings.ordering && [
+        expect.objectContaining({ code: 'redriven_out_of_order' }),
+      ];
       expect(await dead.post('redrive', { groups, offsets: [1] })).toEqual({
+        warnings,
         redriven: 1,
         skipped: 0,
       });
       const again = await receive(api, { member: 'a' });
       expect(attemptsIn(again)).toEqual({ 1: 1 });
       await nack(api, again, { terminal: true });
-      expect(await dead.post('redrive', { groups })).toEqual({ redriven: 2, skipped: 0 });
+      expect(await dead.post('redrive', { groups })).toEqual({ redriven: 2, skipped: 0, warnings });
       expect(offsetsIn(await receive(api, { member: 'a' }))).toEqual([0, 1]);
       expect(offsetsIn(await receive(api, {}, `${STREAM}/groups/other`))).toEqual([]);
       expect(await dead.describe()).toMatchObject({ depth: 0, dead_lettering: 0, dropped: 0 });
