@@ -73,13 +73,21 @@ export async function changeGroup(
         ),
     });
   } catch (error) {
-    if (change.isContested && wasThrottled(context, error, startMs)) {
-      await waitOutOverload(context, 0);
-      return { kind: 'conflict' };
-    }
-    if (!(error instanceof StoreError) || error.sideEffects === 'none') throw error;
-    return await inferOutcome(context, { group, change, error });
+    return await outcomeOfError(context, error, { group, change, startMs });
   }
+}
+
+async function outcomeOfError(
+  context: AwsContext,
+  error: unknown,
+  { group, change, startMs }: Omit<LostResponse, 'error'> & { readonly startMs: number },
+): Promise<ChangeOutcome> {
+  if (change.isContested && wasThrottled(context, error, startMs)) {
+    await waitOutOverload(context, 0);
+    return { kind: 'conflict' };
+  }
+  if (!(error instanceof StoreError) || error.sideEffects === 'none') throw error;
+  return await inferOutcome(context, { group, change, error });
 }
 
 /**

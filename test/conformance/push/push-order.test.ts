@@ -119,14 +119,14 @@ describe.each(STORES)('%s', (store) => {
     expect(push.texts()).toEqual(['a', 'b c d', ...texts]);
   });
 
-  test.each([
+  test.for([
     ['key', 'redrive', {}, ['a1', 'a2']],
     ['stream', 'redrive', {}, ['a1', 'a2']],
     ['stream', 'discard', {}, ['a2']],
     ['stream', 'seek', { from: 1 }, ['a2']],
   ])(
     'S25: a held target with ordering %s continues after a %s',
-    async (ordering, action, body, texts) => {
+    async ([ordering, action, body, texts]) => {
       const push = await source(GROUP, { ordering, on_failure: 'hold' });
       push.handler = (call) => failing(call, ['a1'], { terminal: true });
       await push.publish(GROUP, ...keyed('a1 a2'));
