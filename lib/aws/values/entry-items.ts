@@ -9,7 +9,7 @@ import { allEnded, Slots } from '../shared/slots.ts';
 import type { Item, Table } from '../shared/table.ts';
 import { entryKey, TTL_ATTRIBUTE } from '../shared/table-key.ts';
 import { getAll, scanFrom } from '../shared/table-reads.ts';
-import type { JournalEntry } from './journal.ts';
+import { hashText, type JournalEntry } from './journal.ts';
 
 /** Bounded by the connections a process can spare. */
 const WRITES_MAX = 32;
@@ -55,17 +55,12 @@ export async function putAbsentEntries(
 ): Promise<void> {
   for (let at = 0; at < entries.length; at += STEP_ENTRIES) {
     const step = entries.slice(at, at + STEP_ENTRIES);
-    const stored = await loadEntries(
-      table,
-      id,
-      step.map(({ hash }) => hash),
-    );
-    const isAbsent = (entry: JournalEntry): boolean =>
-      !stored.some(
-        ({ position, hash }) =>
-          position === entry.position && Buffer.compare(hash, entry.hash) === 0,
-      );
-    await putEntries(table, id, step.filter(isAbsent));
+    // A value that was evicted from a small cache can be in the journal twice, and a read takes each key once.
+    const hashes = new Map(step.map(({ hash }) => [hashText(hash), hash]));
+    const stored = await loadEntries(table, id, [...hashes.values()]);
+    const positions = new Map(stored.map(({ hash, position }) => [hashText(hash), position]));
+    const absent = step.filter(({ hash, position }) => positions.get(hashText(hash)) !== position);
+    await putEntries(table, id, absent);
   }
 }
 

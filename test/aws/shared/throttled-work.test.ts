@@ -74,7 +74,8 @@ test('a continued spill replaces the item of a key that was used before', async 
   const table = createMemoryTable();
   const earlier = { hash: Buffer.from('hash'), position: 1, number: 0, expiresMs: 1_000 };
   const later = { ...earlier, position: 9, expiresMs: 9_000 };
-  for (const entry of [earlier, later]) await putAbsentEntries(table, STREAM_ID, [entry]);
+  await putAbsentEntries(table, STREAM_ID, [earlier]);
+  await putAbsentEntries(table, STREAM_ID, [earlier, later]);
   expect(await loadEntries(table, STREAM_ID, [later.hash])).toEqual([later]);
 });
 
