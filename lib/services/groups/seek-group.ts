@@ -1,7 +1,7 @@
 /** Moves the cursor of a group (SPEC S12). */
 
 import { committedOf } from '../../core/groups/group-state.ts';
-import { countOf, firstOf, fromOffset } from '../../core/groups/offset-runs.ts';
+import { countOf, firstOf, fromOffset, type OffsetRuns } from '../../core/groups/offset-runs.ts';
 import { isDraining } from '../../core/groups/plan-lanes.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { type Offset, offset } from '../../core/log/ids.ts';
@@ -60,9 +60,13 @@ async function finishSeek(
   const { stream, group } = before.reference;
   const next = moved.offset;
   let { previous } = moved;
+  const onDiscard = (runs: OffsetRuns): void => {
+    previous = offset(Math.min(previous, firstOf(runs) ?? previous));
+  };
   try {
-    const blockers = await skipBlockers(components, { before, target: next }).catch(afterWrite);
-    previous = offset(Math.min(previous, firstOf(blockers) ?? previous));
+    const blockers = await skipBlockers(components, { before, target: next, onDiscard }).catch(
+      afterWrite,
+    );
     return { ...moved, previous, blockers: countOf(blockers) };
   } finally {
     if (previous !== next) components.metrics.reportMove({ stream, group, previous, next });

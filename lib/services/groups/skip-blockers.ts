@@ -22,6 +22,8 @@ interface Skipping {
   /** The group as it was before the seek. */
   readonly before: LoadedGroup;
   readonly target: number;
+  /** Called before each write, which can take effect even if it fails. */
+  readonly onDiscard: (runs: OffsetRuns) => void;
 }
 
 /** Call after the seek. If it fails, the remaining messages block as before, and repeating the seek finishes them. */
@@ -49,7 +51,7 @@ function blockingClasses({ ordering, onFailure }: GroupSettings): readonly RowCl
 /** Returns undefined on a conflict. */
 async function skipPage(
   components: Components,
-  { before, target }: Skipping,
+  { before, target, onDiscard }: Skipping,
   kind: RowClass,
 ): Promise<OffsetRuns | undefined> {
   const loaded = await loadGroup(components, before.reference);
@@ -64,10 +66,12 @@ async function skipPage(
   const { rows = [] } = planWhatFits(blocking, (some) => ({
     rows: planMoves(some, [{ runs: blockersOf(some) }], state.epoch),
   }));
+  const runs = blockersOf(rows.flatMap((change) => change.before ?? []));
+  onDiscard(runs);
   const saved = await saveChange(components, loaded, {
     structure: nextStructure(viewWithoutRows(components, loaded)),
     rows,
     revival: { epoch: state.epoch, revision: entry.revision, hasTarget: entry.push !== undefined },
   });
-  return saved && blockersOf(rows.flatMap((change) => change.before ?? []));
+  return saved && runs;
 }

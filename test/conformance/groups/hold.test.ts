@@ -1,6 +1,7 @@
 /** Groups with `on_failure: hold`. */
 import { describe, expect, vi } from 'vitest';
 import { HELD_MAX } from '../../../lib/core/groups/held-messages.ts';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
 import {
   ack,
   declareGroup,
@@ -163,6 +164,23 @@ describe.each(STORES)('hold, in %s', (store) => {
       });
       await seek(api, 3);
       expect(await statuses(api)).toEqual({ 0: 'dead' });
+    });
+
+    test('S26: a seek that fails after a discard logs the offset that undoes it', async ({
+      api,
+    }) => {
+      await start(api);
+      await reject(api);
+      const { groups } = api.components;
+      const change = groups.change.bind(groups);
+      vi.spyOn(groups, 'change').mockImplementationOnce(async (...given) => {
+        await change(...given);
+        throw unavailableError('the response was lost');
+      });
+
+      expect(await seek(api, 3)).toMatchObject({ status: 503 });
+      expect(await statuses(api)).toEqual({});
+      expect(api.warnings.find(({ event }) => event === 'group_moved').previous).toBe(0);
     });
 
     test('S25: no dead row is read while nothing fails', async ({ api }) => {
