@@ -302,7 +302,7 @@ def align_fairness(case):
         return
     is_fresh = case.path_parameters.get("queue") == QUEUE or case.path_parameters.get("group") == GROUP
     has_order = (
-        body.get("ordering") == "key"
+        body.get("ordering") in ("key", "stream")
         or body.get("mode") == "single_active"
         or body.get("single_active_consumer")
         or body.get("max_priority")
@@ -310,6 +310,16 @@ def align_fairness(case):
     if has_order or not is_fresh:
         body.pop("fairness", None)
         body.pop("max_in_flight_per_key", None)
+
+
+def align_hold(body):
+    """A hold needs an ordering, and excludes a dead-letter target."""
+    if not isinstance(body, dict) or body.get("on_failure") != "hold":
+        return
+    if body.get("ordering") != "stream":
+        body["ordering"] = "key"
+    for member in ("dead_letter_queue", "dead_letter_exchange", "dead_letter_routing_key"):
+        body.pop(member, None)
 
 
 def align_dead_letters(body):
@@ -392,7 +402,7 @@ def with_written_integers(value):
 def keep_durations_in_range(asked):
     """A schema can bound a duration that is a number, but not one that is text."""
     for place in (asked, asked.get("backoff")) if isinstance(asked, dict) else ():
-        for member in {"lease", "delay", "base", "cap", "idempotency_window"} & set(place or ()):
+        for member in {"lease", "delay", "base", "cap", "idempotency_window", "delete_after"} & set(place or ()):
             if isinstance(place[member], str):
                 place[member] = "1m"
 
@@ -406,7 +416,7 @@ def keep_policy_valid(policy):
             continue
         if key.endswith(("-exchange", "-key")):
             definition[key] = EXCHANGE
-        elif key.endswith(("-age", "-ttl", "expires", "lease")) and isinstance(value, str):
+        elif key.endswith(("-age", "-after", "-ttl", "expires", "lease")) and isinstance(value, str):
             definition[key] = "1h"
 
 
@@ -456,6 +466,7 @@ def keep_together(case):
                 if case.body.get("groups") is True:
                     del case.body["groups"]
         case operation if operation in DECLARE_GROUP + CHANGE_GROUP:
+            align_hold(case.body)
             align_fairness(case)
             align_dead_letters(case.body)
             if isinstance(case.body, dict) and str(case.body.get("start")).startswith("group:"):
@@ -482,12 +493,12 @@ def keep_together(case):
             case.body = {"next": 0}
         case "POST /v1/streams/{stream}/consumers/{consumer}/ack":
             case.body["through"] = 0
-        case "GET /v1/streams/{stream}/messages":
+        case "GET /v1/streams/{stream}/messages" | "GET /v1/super-streams/{super_stream}/messages":
             name_consumer(case.query)
             follow_by_lines(case, case.query)
         case "GET /v1/streams/{stream}/offsets":
             name_consumer(case.query)
-        case "POST /v1/streams/{stream}/read":
+        case "POST /v1/streams/{stream}/read" | "POST /v1/super-streams/{super_stream}/read":
             asked = case.body if isinstance(case.body, dict) else {}
             name_consumer(asked)
             follow_by_lines(case, asked)
