@@ -106,8 +106,8 @@ const NO_CALLS: PushCaller = {
   call: async () => ({ kind: 'unavailable', code: 'connection_refused' }),
 };
 
-function storeOfRun(): StoreKind {
-  return process.env['VARVE_TEST_STORE'] === 'aws' ? 'aws' : 'embedded';
+export function storeKindOf(options: ApiOptions): StoreKind {
+  return options.store ?? (process.env['VARVE_TEST_STORE'] === 'aws' ? 'aws' : 'embedded');
 }
 
 /** Skips the calling test if VARVE_TEST_URL names a deployment, because a pass would say nothing about it. */
@@ -116,7 +116,7 @@ export function createApi(options: ApiOptions = {}): LocalApi {
     TestRunner.getCurrentTest()?.context.skip('in process only: it needs a server of its own');
     throw new Error('VARVE_TEST_URL names another API: call createApi inside a test');
   }
-  const kind = options.store ?? storeOfRun();
+  const kind = storeKindOf(options);
   const clock = createManualClock(options.startMs ?? START_MS);
   const errors: Record<string, unknown>[] = [];
   const warnings: Record<string, unknown>[] = [];

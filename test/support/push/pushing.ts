@@ -7,7 +7,7 @@ import { runDeadlineLoop } from '../../../lib/services/scheduled/deadline-loop.t
 import { DUE_WORK } from '../../../lib/services/scheduled/due-work.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
-import { type ApiOptions, createApi, START_MS } from '../api.ts';
+import { type ApiOptions, createApi, START_MS, storeKindOf } from '../api.ts';
 import { ok, withBackOff } from '../queues/queue-steps.ts';
 
 export const STREAM = '/v1/streams/s';
@@ -65,7 +65,7 @@ export function pushing(options: ApiOptions) {
   });
   const stop = new AbortController();
   // The in-memory AWS store has other writers in mind, so its runners poll.
-  if (options.store === 'aws') Object.assign(api.components.waker, { polls: true });
+  if (storeKindOf(options) === 'aws') Object.assign(api.components.waker, { polls: true });
   const host = { components: api.components, telemetry: api.http.telemetry, everyMs: 60_000 };
   const hosted = Promise.all([
     hostRunners(host, stop.signal),
