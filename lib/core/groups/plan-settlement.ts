@@ -40,6 +40,8 @@ export interface Settlement {
   readonly selection: Selection;
   /** Absent for an ack. */
   readonly rejection?: Rejection;
+  /** Decides the successors of a nack in place of the group's ordering (SPEC PU10). */
+  readonly claimedOrdering?: GroupSettings['ordering'] | undefined;
 }
 
 export interface SettlementContext {
@@ -133,11 +135,11 @@ function select(
 
 function changeOf(
   { settings, state, rows, nowMs, keyOf }: SettlementContext,
-  { n, hash, rejection }: Settlement,
+  { n, hash, rejection, claimedOrdering = settings.ordering }: Settlement,
   { claim, selected }: { readonly claim: Claim; readonly selected: OffsetRuns },
 ): GroupChange {
   const unselected = without(claim.runs, selected);
-  const orderKeyOf = settings.ordering === 'stream' ? () => STREAM_KEY : keyOf;
+  const orderKeyOf = claimedOrdering === 'stream' ? () => STREAM_KEY : keyOf;
   const isOrdered = rejection !== undefined && orderKeyOf !== undefined;
   const back = isOrdered ? successorsInKey(unselected, selected, orderKeyOf) : NO_OFFSETS;
   const context = { policy: settings, nowMs, expiries: claim.expiries, seed: hash };
@@ -169,8 +171,11 @@ function changeOf(
 }
 
 /** Whether planning the settlement requires reading the messages' keys. */
-export function needsKeys({ ordering }: GroupSettings, { rejection }: Settlement): boolean {
-  return ordering === 'key' && rejection !== undefined;
+export function needsKeys(
+  { ordering }: GroupSettings,
+  { rejection, claimedOrdering = ordering }: Settlement,
+): boolean {
+  return claimedOrdering === 'key' && rejection !== undefined;
 }
 
 export type PlannedExtension =

@@ -77,6 +77,27 @@ describe.each(STORES)('%s', (store) => {
     expect(push.calls.flatMap(({ offsets }) => offsets).sort()).toEqual([0, 0, 1, 1]);
   });
 
+  test.for([
+    ['none', 'key', ['a1']],
+    ['none', 'stream', ['a1']],
+    ['key', 'stream', ['a1', 'a2']],
+  ])(
+    'PU10: a failing call keeps its acks if ordering is tightened from %s to %s',
+    async ([before, after, repeated]) => {
+      const push = await source(GROUP, { ordering: before });
+      push.handler = (call) =>
+        push.calls.length === 1 ? push.after(1_000, failing(call, ['a1'])) : DONE;
+      await push.publish(GROUP, ...keyed('c1 a1 a2 b1'));
+      await push.start({ timeout: '60s' });
+
+      await push.request(`PATCH ${GROUP}`, { ordering: after });
+      await push.pass(10_000);
+
+      expect(await push.openClaims()).toBe(0);
+      expect(push.texts()).toEqual(['c1 a1 a2 b1', ...repeated]);
+    },
+  );
+
   test('PU10: a key stays in order when the target takes over a claim of several calls', async () => {
     const push = await source(GROUP, { ordering: 'key' });
     push.handler = () => push.after(1_000, DONE);
