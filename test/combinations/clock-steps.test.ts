@@ -164,6 +164,29 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
       expect(await occurrences(server)).toHaveLength(2);
     }));
 
+  test.for([
+    ['the backoff of a deleted target moves', {}, 7, 1],
+    ['the delay of a deleted target stays', { delayMs: 300_000 }, 1, 0],
+  ])('CL4: %s', ([, failure, attempts, count]) =>
+    onServer(store, async (server) => {
+      const receive = () => ok(server, 'POST /v1/queues/q/receive', {});
+      let calls = 0;
+      server.endpoints.set(URL, async () => {
+        calls++;
+        return { kind: 'done', failures: [{ offset: 0, ...failure }] };
+      });
+      await ok(server, 'PUT /v1/queues/q');
+      await ok(server, 'PUT /v1/queues/q/push', { url: URL });
+      await publish(server, '/v1/queues/q');
+      while (calls < attempts) await server.time.sleep(2_000);
+      await ok(server, 'DELETE /v1/queues/q/push');
+      server.stepClock(-5 * HOUR_MS);
+      expect((await receive()).messages).toEqual([]);
+      await server.time.sleep(600_000);
+      expect((await receive()).messages).toHaveLength(count);
+    }),
+  );
+
   test('CL4: a receive from a cached snapshot does not hide the step', () =>
     onServer(store, async (server) => {
       const receive = (member) =>

@@ -16,8 +16,6 @@ export interface ClockStep {
   /** The group's last use, which is ahead of `nowMs`. */
   readonly usedMs: number;
   readonly nowMs: number;
-  /** The longest backoff that a push target applies in place of the queue's. */
-  readonly pushBackOffMs?: number;
 }
 
 /** Recording a use makes a change conflict with receives, so nacks and extensions do it only this rarely. */
@@ -103,15 +101,9 @@ function wasOverdue(
   );
 }
 
-/** A worker's delay keeps its wall-clock time. A queue does not count one that replaces a backoff. */
-function mayBeDelayed(
-  { delays, dueMs, history }: DeliveryRow,
-  { settings, usedMs, pushBackOffMs = 0 }: ClockStep,
-): boolean {
-  if (dueMs <= usedMs) return false;
-  const backOffMs = Math.max(settings.backOff.capMs, pushBackOffMs);
-  const exceedsBackOff = dueMs > usedMs + settings.leaseMs + backOffMs;
-  return delays > 0 || (settings.queue !== undefined && history.length === 0 && exceedsBackOff);
+/** A worker's delay keeps its wall-clock time. */
+function mayBeDelayed({ delays, dueMs }: DeliveryRow, { usedMs }: ClockStep): boolean {
+  return delays > 0 && dueMs > usedMs;
 }
 
 /** Each page fits one write, even if it moves parked rows. */

@@ -9,7 +9,6 @@ import {
   planStepEnd,
 } from '../../core/groups/plan-clock-step.ts';
 import { lanesInUse } from '../../core/groups/plan-lanes.ts';
-import { PUSH_BACK_OFF_MS_MAX } from '../../core/push/plan-push.ts';
 import type { Groups, StoredGroup } from '../../ports/groups.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rowPages } from './open-rows.ts';
@@ -22,9 +21,7 @@ export async function correctTimes(
   { entry, state }: StoredGroup,
   nowMs: number,
 ): Promise<void> {
-  // The last use can be the start of the call that failed.
-  const pushBackOffMs = entry.push ? entry.push.timeoutMs + PUSH_BACK_OFF_MS_MAX : 0;
-  const step = { settings: entry.settings, usedMs: state.usedMs, nowMs, pushBackOffMs };
+  const step = { settings: entry.settings, usedMs: state.usedMs, nowMs };
   await retryOnConflict(
     'group',
     async () => {

@@ -32,10 +32,10 @@ test.for([
   ["a worker's delay stays", { dueMs: USED_MS + 9_000, delays: 1 }, {}, undefined],
   ['an ended delay is due now', { dueMs: USED_MS - 1, delays: 1 }, {}, NOW_MS],
   [
-    "a queue's wait beyond any backoff stays",
+    "push's backoff moves, although it exceeds the queue's",
     { dueMs: USED_MS + HOUR_MS, history: [] },
     { queue: {} },
-    undefined,
+    NOW_MS + HOUR_MS,
   ],
 ])('CL4: %s', ([, fields, own, dueMs]) => {
   const before = rowOf([0], fields);
