@@ -12,6 +12,8 @@ import type { ClientRequest } from './transport.ts';
 export interface GroupPlace extends DeliveryTools {
   readonly polling?: Polling;
   readonly isQueue?: true;
+  /** The group's name. */
+  readonly group?: string;
   /** Set for the requests of a loop. */
   readonly deadline?: StopDeadline;
   readonly path: (...steps: readonly string[]) => string;

@@ -112,7 +112,8 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
       'stream' in options
         ? streamPath(options.stream, 'groups', options.name, ...steps)
         : superStreamPath(options.superStream, 'groups', options.name, ...steps);
-    super({ ...tools, path, isSuperStream: !('stream' in options) }, options.schema);
+    const isSuperStream = !('stream' in options);
+    super({ ...tools, path, group: options.name, isSuperStream }, options.schema);
     this.#resource = new Resource(tools, path());
     this.#context = { ...tools, path };
     this.push = new Push(this.#resource.at('push'));

@@ -2,6 +2,7 @@
 
 import { lambdaGuard } from './abandoned-work.ts';
 import { invalid } from './client-error.ts';
+import { HandlerTimeout } from './handler-timeout.ts';
 import { type NodeRequest, type NodeResponse, serveNode } from './node-webhook.ts';
 import { normalize, warnOnConsole } from './options.ts';
 import type { DeliveryTools } from './publish-delivery.ts';
@@ -115,8 +116,9 @@ export class Handlers<Payload = unknown> {
     return async (message, context) => {
       const nack = await checkIncoming(schema, message, this.#source);
       if (nack) throw nack;
-      // A call that timed out during the validation has reported the message as failed.
-      if (method !== 'work') context.signal.throwIfAborted();
+      // A timeout during the validation has already failed the message.
+      const { signal } = context;
+      if (method !== 'work' || signal.reason instanceof HandlerTimeout) signal.throwIfAborted();
       return handler(message, context);
     };
   }

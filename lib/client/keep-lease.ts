@@ -4,20 +4,28 @@ import { ignored } from './group-request.ts';
 import { linkAbort } from './linked-abort.ts';
 import type { Timer } from './timer.ts';
 
-/** Runs until the returned function is called or the claim is lost. */
-export function keepLease(claim: HeldClaim, timer: Timer, leaseMs: number): () => void {
-  const beatMs = Math.floor(leaseMs / 3);
+export const BEATS_PER_LEASE = 3;
+
+/** Runs until the returned function is called. `onBeat` continues after the claim is lost, as its handlers do. */
+// biome-ignore lint/complexity/useMaxParams: the first three are released.
+export function keepLease(
+  claim: HeldClaim,
+  timer: Timer,
+  leaseMs: number,
+  onBeat: () => void = ignored,
+): () => void {
+  const beatMs = Math.floor(leaseMs / BEATS_PER_LEASE);
   let attempt = linkAbort(claim.signal);
   let cancel = () => {};
   const wait = () => {
     cancel = timer.after(beatMs, () => {
       // A hung request could outlast the lease, so each heartbeat replaces the previous one.
       attempt.end();
-      if (claim.signal.aborted) return;
       attempt = linkAbort(claim.signal);
       // A lost claim aborts its own signal. The next heartbeat retries any other failure.
-      claim.extend(leaseMs, attempt.signal).catch(ignored);
+      if (!claim.signal.aborted) claim.extend(leaseMs, attempt.signal).catch(ignored);
       wait();
+      onBeat();
     });
   };
   wait();

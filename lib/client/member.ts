@@ -7,20 +7,29 @@ import { HeldClaim, isLost } from './claim.ts';
 import { ClaimSize } from './claim-size.ts';
 import { askGroup, type GroupPlace, ignored } from './group-request.ts';
 import { type Duration, parseTerms, type Terms, withLease } from './group-settings.ts';
+import { type HandlerTimeouts, type TimeoutOption, timeoutsOf } from './handler-timeout.ts';
 import { keepLease } from './keep-lease.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
 import { rejectionOf } from './nack.ts';
 import { warnOnConsole, warnOnce } from './options.ts';
-import { isSequential } from './order.ts';
+import { holdsSuccessors, isSequential } from './order.ts';
 import type { Gap } from './page.ts';
 import { Poller } from './polling.ts';
 import { drawName, type ReceiveRequest, receive, termsOfClaim, warnOfGap } from './receive.ts';
 import type { DeliveredMessage, Received } from './received.ts';
 import { brief, lasting, type RetryEvent } from './retry.ts';
 import { Slots } from './slots.ts';
+import { SlowHandlers } from './slow-handlers.ts';
 import { STOP_DEADLINE_MS, StopDeadline } from './stop-deadline.ts';
 import { wait } from './timer.ts';
-import { AckBatcher, failureWarner, type Handler, type HandlerOptions, workOff } from './work.ts';
+import {
+  AckBatcher,
+  failureWarner,
+  type Handler,
+  type HandlerOptions,
+  offsetText,
+  workOff,
+} from './work.ts';
 import type { WorkStop } from './work-stop.ts';
 
 export interface MemberOptions {
@@ -50,6 +59,18 @@ const LOOP_ATTEMPTS = 3;
 
 /** A stopping member leaves and then waits this long for its last receive to end, once for each entry. */
 const LAST_RECEIVE_WAITS_MS = [100, 400, 2_500];
+
+/** A handler that obeys its signal ends within this time of its timeout. */
+const CLEANUP_MS = 1_000;
+
+/** While a handler outlives its timeout, the warning repeats this often. Its timer also keeps the process alive. */
+const ABANDONED_WARNING_MS = 600_000;
+
+interface ClaimWorkOptions extends HandlerOptions {
+  readonly slots: Slots;
+  readonly after: Promise<void> | undefined;
+  readonly slow: SlowHandlers;
+}
 
 export class Member {
   readonly #context: GroupPlace;
@@ -81,6 +102,8 @@ export class Member {
   #sleep: LinkedAbort | undefined;
   /** Set by `work`. */
   #stop: WorkStop | undefined;
+  /** Set by `work` with a `timeout`. */
+  #timeouts: HandlerTimeouts | undefined;
 
   constructor(place: GroupPlace, options: ClaimOptions & { readonly signal: AbortSignal }) {
     this.#deadline = new StopDeadline(place.retrying.timer, options.signal);
@@ -108,7 +131,8 @@ export class Member {
       while (!signal.aborted) {
         const claim = await this.#next(terms);
         if (claim === undefined) continue;
-        const stop = this.#keepLease(claim, terms);
+        const slow = new SlowHandlers(this.#context, terms.leaseMs);
+        const stop = this.#keepLease(claim, terms, () => slow.checkLoop(claim.unsettled));
         this.#deadline.suspend();
         try {
           yield claim;
@@ -126,8 +150,13 @@ export class Member {
   }
 
   /** Claims messages whenever a handler slot is free. This member's signal must be that of `stop`. */
-  async work(handler: Handler, options: HandlerOptions, stop: WorkStop): Promise<void> {
+  async work(
+    handler: Handler,
+    options: HandlerOptions & TimeoutOption,
+    stop: WorkStop,
+  ): Promise<void> {
     this.#stop = stop;
+    this.#timeouts = timeoutsOf(this.#context.retrying.timer, options);
     this.#deadline.resume();
     const { signal, max } = this.#options;
     const slots = new Slots(options.concurrency);
@@ -140,11 +169,12 @@ export class Member {
     let isReceiving = false;
 
     const run = async (claim: HeldClaim, terms: Terms) => {
-      const stopLease = this.#keepLease(claim, terms);
+      const slow = new SlowHandlers(this.#context, terms.leaseMs);
+      const stopLease = this.#keepLease(claim, terms, () => slow.checkHandlers());
       stop.claimStarted();
       const partition = claim.messages[0]?.partition;
       const after = this.#lastOfPartition.get(partition);
-      const handled = this.#handle(claim, handler, { ...options, slots, after }).catch(fail);
+      const handled = this.#handle(claim, handler, { ...options, slots, after, slow }).catch(fail);
       if (claim.isStreamOrdered) this.#lastOfPartition.set(partition, handled);
       await handled;
       slots.release();
@@ -161,14 +191,13 @@ export class Member {
       const terms = await this.#loadTerms();
       while (!signal.aborted) {
         isReceiving = true;
+        if (this.#timeouts?.abandoned) await this.#standAside(this.#timeouts);
         const claim = await this.#next(terms, max ?? this.#claimSize.next(slots.free));
         isReceiving = false;
         if (claim === undefined) continue;
         const task = run(claim, terms).finally(() => running.delete(task));
         running.add(task);
-        // A partition has one claim at a time, so a receive now would find nothing.
-        if (claim.isStreamOrdered && running.size >= (terms.partitions ?? 1))
-          await Promise.race(running);
+        if (this.#holdsEveryPartition(claim, terms)) await Promise.race(running);
         await slots.whenFree();
         // Handlers that finish in the same tick share the next claim.
         if (this.#processed === undefined) await wait(this.#context.retrying.timer, 0, signal);
@@ -183,6 +212,27 @@ export class Member {
     if (errors.length > 0) throw errors[0];
   }
 
+  /** Under stream order a partition has one claim at a time, so a receive would then find nothing. */
+  #holdsEveryPartition({ isStreamOrdered }: HeldClaim, { partitions = 1 }: Terms): boolean {
+    return isStreamOrdered && this.#running.size >= partitions;
+  }
+
+  /** A receive cannot exclude a key or partition, so the member takes nothing, and leaves its share to the others. */
+  async #standAside(timeouts: HandlerTimeouts): Promise<void> {
+    const { signal } = this.#options;
+    const { warn = warnOnConsole, path } = this.#context;
+    await this.#acknowledgeProcessed();
+    await timeouts.whenEnded(signal, CLEANUP_MS);
+    while (timeouts.abandoned && !signal.aborted) {
+      warn(
+        `the handler of ${path()} still runs at ${offsetText(timeouts.abandoned)} after its timeout, so this worker takes no message until it ends; pass the handler's signal to slow calls, or restart the worker`,
+      );
+      await Promise.all(this.#running);
+      await this.#leave();
+      await timeouts.whenEnded(signal, ABANDONED_WARNING_MS);
+    }
+  }
+
   async #loadTerms(): Promise<Terms> {
     const { signal, lease } = this.#options;
     const terms = await askGroup(this.#context, { method: 'GET', signal }, parseTerms);
@@ -193,29 +243,35 @@ export class Member {
   async #handle(
     claim: HeldClaim,
     handler: Handler,
-    options: HandlerOptions & { readonly slots: Slots; readonly after: Promise<void> | undefined },
+    { slow, ...options }: ClaimWorkOptions,
   ): Promise<void> {
-    const { retrying } = this.#context;
+    const { retrying, group } = this.#context;
     const { signal, max } = this.#options;
     const hasOrder = claim.isOrdered || isSequential(claim, options.concurrency);
     const isBatch =
       max !== undefined || claim.isStreamOrdered || claim.messages.length > options.slots.free;
     const delayMs = isBatch ? BATCH_ACK_DELAY_MS : 0;
     const acks = new AckBatcher(claim, (flush) => retrying.timer.after(delayMs, flush));
+    const watched =
+      this.#timeouts?.limit(handler, {
+        signal: claim.signal,
+        isOrdered: (message) => holdsSuccessors(claim, message, options.concurrency),
+      }) ?? slow.watch(handler);
     const counted: Handler = (message, context) =>
-      this.#deadline.afterHandler(() => handler(message, context));
+      this.#deadline.afterHandler(() => watched(message, context));
     try {
       await workOff(claim, counted, {
         ...options,
         signal,
+        group,
         onFailure: (error, message) => {
           this.#warnOfLoop(error, message);
           (options.onFailure ?? failureWarner(this.#context))(error, message);
         },
         onSuccess: (message) => acks.add(message),
         onFinished: this.#claimSize.measure(),
-        // Another member may already be past these messages.
-        mayStart: () => !(hasOrder && claim.isOverdue),
+        // Another member may already be past these messages, or a predecessor may still run.
+        mayStart: () => !(hasOrder && (claim.isOverdue || this.#timeouts?.abandoned)),
       });
     } finally {
       acks.stop();
@@ -247,10 +303,10 @@ export class Member {
     );
   }
 
-  #keepLease(claim: HeldClaim, { leaseMs }: Terms): () => void {
+  #keepLease(claim: HeldClaim, { leaseMs }: Terms, onBeat: () => void): () => void {
     // A retry may return a claim whose lease has nearly expired.
     if (this.#hasRetried) claim.extend(leaseMs).catch(ignored);
-    return keepLease(claim, this.#context.retrying.timer, leaseMs);
+    return keepLease(claim, this.#context.retrying.timer, leaseMs, onBeat);
   }
 
   async #next(terms: Terms, max = this.#options.max): Promise<HeldClaim | undefined> {

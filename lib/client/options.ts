@@ -178,7 +178,7 @@ export const normalize = {
   stream: accepting('stream', 'schema'),
   queue: accepting('queue', 'schema'),
   claims: accepting('claims', `${MEMBER} keepsOrder`),
-  work: accepting('work', `${MEMBER} concurrency onFailure stopAfter stopWhenIdle`),
+  work: accepting('work', `${MEMBER} concurrency onFailure timeout stopAfter stopWhenIdle`),
   receive: accepting(
     'receive',
     'member max waitSeconds=wait lease requestId onGap signal keepsOrder',

@@ -21,6 +21,11 @@ export function orderKeyOf(order: Order, { key }: DeliveredMessage): string | un
   return order.isOrdered ? key : undefined;
 }
 
+/** Whether later messages must wait for the handler of this one. */
+export function holdsSuccessors(order: Order, message: DeliveredMessage, concurrency = 1): boolean {
+  return isSequential(order, concurrency) || orderKeyOf(order, message) !== undefined;
+}
+
 /** Whether the messages run one at a time, and none starts after a failure. */
 export function isSequential(order: Order, concurrency = 1): boolean {
   if (order.isOrdered) return order.isStreamOrdered === true;

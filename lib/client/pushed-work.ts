@@ -5,7 +5,7 @@ import { millisecondsOf } from './duration.ts';
 import { ignored } from './group-request.ts';
 import { type Rejection, shortText } from './nack.ts';
 import { type Warn, warnOnce } from './options.ts';
-import { isSequential, orderKeyOf } from './order.ts';
+import { holdsSuccessors } from './order.ts';
 import type { PushedCall } from './pushed-call.ts';
 import type { DeliveredMessage } from './received.ts';
 import type { Timer } from './timer.ts';
@@ -113,8 +113,7 @@ export async function workOffCall(
     .map(
       ([message, work]): RunningHandler => ({
         offset: message.offset,
-        isOrdered:
-          isSequential(order, options.concurrency) || orderKeyOf(order, message) !== undefined,
+        isOrdered: holdsSuccessors(order, message, options.concurrency),
         ended: work.catch(ignored),
       }),
     );

@@ -2,6 +2,7 @@
 import { type Claim, HeldClaim } from './claim.ts';
 import { askGroup, type GroupPlace } from './group-request.ts';
 import { parseTerms, type Terms } from './group-settings.ts';
+import type { TimeoutOption } from './handler-timeout.ts';
 import { Handlers } from './handlers.ts';
 import { type ClaimOptions, leave, Member, type MemberOptions } from './member.ts';
 import { normalize, rejectNull } from './options.ts';
@@ -39,7 +40,7 @@ export class Receiver<Payload = unknown> extends Handlers<Payload> {
    */
   async work(
     handler: Handler<Payload>,
-    options: MemberOptions & HandlerOptions & StopOptions = {},
+    options: MemberOptions & HandlerOptions & StopOptions & TimeoutOption = {},
   ): Promise<void> {
     const validating = this.validating(handler, 'work');
     const settings = normalize.work(options, this.#context.warn);

@@ -12,12 +12,16 @@ import type { DeliveredMessage } from './received.ts';
 import { Slots } from './slots.ts';
 
 /**
- * Resolving acknowledges the message and throwing nacks it. The signal aborts when the claim may be lost, after which
- * another member may process the same message.
+ * Resolving acknowledges the message and throwing nacks it. The signal aborts at a timeout or when the claim may be
+ * lost, after which another member may process the same message.
  */
 export type Handler<Payload = unknown> = (
   message: DeliveredMessage<Payload>,
-  context: { readonly signal: AbortSignal },
+  context: {
+    readonly signal: AbortSignal;
+    /** The group's name. Undefined for a queue, and in a push call that does not state it. */
+    readonly group?: string | undefined;
+  },
 ) => unknown;
 
 export interface HandlerOptions {
@@ -30,6 +34,8 @@ export interface HandlerOptions {
 }
 
 interface WorkOptions extends HandlerOptions {
+  /** For the handler's context. */
+  readonly group?: string | undefined;
   /** Shared with other claims. The caller releases the last message's slot, once the claim is settled. */
   readonly slots?: Slots;
   readonly onSuccess?: (message: DeliveredMessage) => void;
@@ -54,6 +60,13 @@ export function rejectFailureSetting(onFailure: unknown): void {
     'onFailure',
     `a handler's onFailure must be a function; '${onFailure}' is a setting of the group, as in group.update({ onFailure: '${onFailure}' })`,
   );
+}
+
+/** Names a message in a warning. */
+export function offsetText({ offset, partition }: DeliveredMessage): string {
+  return partition === undefined
+    ? `offset ${offset}`
+    : `offset ${offset} of partition ${partition}`;
 }
 
 /** The default of `onFailure`. */
@@ -151,7 +164,7 @@ class ClaimWork {
       return;
     }
     try {
-      await this.#handler(message, { signal });
+      await this.#handler(message, { signal, group: this.#options.group });
       this.#options.onSuccess?.(message);
     } catch (error) {
       if (message.key !== undefined) this.#failedKeys.add(message.key);
