@@ -34,8 +34,9 @@ interface Entry {
   attemptsMin: number;
   attemptsMax: number;
   delays: number;
-  /** Whether a filter that was in force selects it, and whether one does not. */
-  mayArrive: boolean;
+  /** Its first delivery must come before this time, which a filter that excludes it sets (SPEC F9). */
+  selectedUntilMs: number;
+  /** Whether a filter has excluded it before its first attempt. */
   mayBeSkipped: boolean;
   /** It was redriven after its successors may have been claimed. */
   isLate?: boolean;
@@ -47,6 +48,8 @@ export class Ledger {
   readonly #clock: Clock;
   readonly #entries = new Map<string, Entry>();
   readonly #delivered = new Set<string>();
+  /** The delivered messages that were not just returned, which a filter can no longer exclude. */
+  readonly #attempted = new Set<string>();
   #dropped = 0;
   /** The messages that were last delivered under the current limit per key. */
   readonly #limited = new Set<Entry>();
@@ -125,7 +128,8 @@ export class Ledger {
 
   deliver(id: string): void {
     const entry = this.#move(id, ['waiting'], 'held');
-    assert(entry.mayArrive || this.#delivered.has(id), `${id} does not match the filter`);
+    const isSelected = this.#clock.nowMs() < entry.selectedUntilMs;
+    assert(isSelected || this.#delivered.has(id), `${id} does not match the filter`);
     assert(this.#clock.nowMs() >= entry.earliestMs, `${id} arrived before its delay had passed`);
     this.#delivered.add(id);
     entry.mayBeSkipped = false;
@@ -173,6 +177,7 @@ export class Ledger {
     const entry = this.#move(id, ['held'], verdict === 'ack' ? 'acknowledged' : 'waiting');
     const nowMs = this.#clock.nowMs();
     if (verdict === 'ack') return;
+    if (verdict !== 'return') this.#attempted.add(id);
     if (verdict === 'reject') {
       entry.causes.add('rejected');
       entry.state = 'dying';
@@ -206,6 +211,7 @@ export class Ledger {
   /** `death` is the newest `x-death` entry, if the message has one. */
   die(id: string, death?: { reason: string; time: number }): void {
     const causes = this.#causesOf(this.#move(id, ['waiting', 'dying'], 'dead'), death?.time);
+    this.#attempted.add(id);
     const isJustified = death ? causes.includes(death.reason) : causes.length > 0;
     assert(isJustified, `${id} died without cause (${death?.reason ?? 'in the group'})`);
   }
@@ -260,7 +266,7 @@ export class Ledger {
       attemptsMin: 0,
       attemptsMax: 0,
       delays: 0,
-      mayArrive: false,
+      selectedUntilMs: 0,
       mayBeSkipped: false,
     };
     this.#entries.set(message.headers.id, entry);
@@ -279,8 +285,12 @@ export class Ledger {
     entry.expiresMs = Math.min(entry.expiresMs, entry.enteredMs + (message_ttl ?? NONE));
     if (entry.attemptsMax >= this.#attemptLimit || entry.delays > (max_delays ?? NONE))
       entry.causes.add('delivery_limit');
-    if (selects(this.settings, entry.message)) entry.mayArrive = true;
-    else entry.mayBeSkipped = !this.#delivered.has(entry.message.headers.id);
+    if (selects(this.settings, entry.message)) {
+      entry.selectedUntilMs = NONE;
+      return;
+    }
+    entry.selectedUntilMs = Math.min(entry.selectedUntilMs, this.#clock.nowMs() + CLAIMED_AHEAD_MS);
+    entry.mayBeSkipped = !this.#attempted.has(entry.message.headers.id);
   }
 
   #growsWithin(ms: number): void {

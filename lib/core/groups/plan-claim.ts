@@ -253,9 +253,14 @@ export function planUnclaim(view: GroupView, claim: Claim): GroupChange {
   });
 }
 
-/** Removes permanently lost messages from claims and rows so that they block nothing (SPEC O16). */
-export function planLost(view: GroupView, runs: OffsetRuns): GroupChange {
+/** Removes messages from claims and rows. It is versioned, so that a concurrent receive cannot claim them. */
+export function planRemoval(view: GroupView, runs: OffsetRuns): GroupChange {
   const claims = cutClaims(view.state.claims.values(), runs);
-  const change = { structure: nextStructure(view), claims, rows: moveRows(view, [{ runs }]) };
+  return { structure: nextStructure(view), claims, rows: moveRows(view, [{ runs }]) };
+}
+
+/** Removes permanently lost messages so that they block nothing (SPEC O16). */
+export function planLost(view: GroupView, runs: OffsetRuns): GroupChange {
+  const change = planRemoval(view, runs);
   return withDrop(view, change, { runs });
 }

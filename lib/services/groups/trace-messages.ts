@@ -3,6 +3,7 @@ import { plannedRuns } from '../../core/dead-letters/outbox.ts';
 import { isLineRow, runsOfRows } from '../../core/groups/delivery-row.ts';
 import type { GroupName } from '../../core/groups/group.ts';
 import { allViews, retainedRuns, unscannedRuns } from '../../core/groups/group-view.ts';
+import { neverDelivered } from '../../core/groups/never-delivered.ts';
 import {
   hasOffset,
   type OffsetRuns,
@@ -45,6 +46,8 @@ interface Traced {
   readonly offset: number;
   readonly state: (typeof TRACE_STATES)[number];
   readonly delivery?: Delivery;
+  /** It has a delivery to which the filter no longer applies (SPEC F9). */
+  readonly wasDelivered?: boolean;
   /** The group's current filter excludes it. */
   readonly isFiltered?: boolean;
 }
@@ -77,7 +80,7 @@ export async function traceMessages(
     );
     const records = await heads;
     const messages = found.messages.map((one) => {
-      const record = one.delivery ? undefined : records.get(one.offset);
+      const record = one.wasDelivered ? undefined : records.get(one.offset);
       return {
         ...one,
         isFiltered: record !== undefined && !scan.matches(new VarintReader(record)),
@@ -137,10 +140,14 @@ async function statesIn(components: Components, reference: GroupReference, selec
     runs,
   );
   const fresh = unionOf(...allViews(view).map(unscannedRuns), runsOfRows(cold.filter(isLineRow)));
+  const undelivered = neverDelivered({ ...view, rows: [...view.rows, ...cold] });
   const leaving = plannedRuns(view.state.outbox);
   const messages = Array.from(offsetsOf(runs), (offset): Traced => {
     const delivery = deliveries.find((one) => one.offset === offset);
-    if (delivery) return { offset, state: stateOf(delivery), delivery };
+    if (delivery) {
+      const wasDelivered = !hasOffset(undelivered, offset);
+      return { offset, state: stateOf(delivery), delivery, wasDelivered };
+    }
     if (hasOffset(fresh, offset)) return { offset, state: 'waiting' };
     return { offset, state: hasOffset(leaving, offset) ? 'dead' : 'passed' };
   });

@@ -14,9 +14,11 @@ import {
 import { type Claim, NO_REQUEST, newGroupState } from '../../../lib/core/groups/group-state.ts';
 import { type GroupView, viewAfter } from '../../../lib/core/groups/group-view.ts';
 import { joinChanges } from '../../../lib/core/groups/join-changes.ts';
+import { neverDelivered, planExclusion } from '../../../lib/core/groups/never-delivered.ts';
 import { chooseFromRows } from '../../../lib/core/groups/next-messages.ts';
 import {
   belowOffset,
+  common,
   type OffsetRuns,
   offsetsOf,
   runOf,
@@ -56,7 +58,7 @@ export class GroupHarness {
   next = offset(0);
   content: GroupContent;
   readonly #keys: readonly (string | undefined)[];
-  readonly #unwanted: readonly number[];
+  #unwanted: readonly number[];
   readonly ledger = new GroupLedger(this);
 
   constructor({ settings = {}, keys = [undefined], unwanted = [] }: HarnessOptions = {}) {
@@ -142,15 +144,28 @@ export class GroupHarness {
           return { change: planned.change, claim: planned.claim };
         }
         if (source.kind === 'expired') {
-          const planned = planTakeover(claiming, source.claim, takeLowest(source.candidates, max));
+          const taken = takeLowest(source.candidates, max);
+          const planned = this.#exclude(view, taken) ?? planTakeover(claiming, source.claim, taken);
           return { change: planned.change, claim: planned.claim };
         }
         const chosen = chooseFromRows(claiming, source.candidates, max);
         if (chosen.length === 0) return this.#planFor(view, receiver, true);
-        const planned = planRowClaim(claiming, chosen);
+        const planned = this.#exclude(view, chosen) ?? planRowClaim(claiming, chosen);
         return { change: planned.change, claim: planned.claim };
       }
     }
+  }
+
+  #exclude(view: GroupView, chosen: OffsetRuns): PlannedReceive | undefined {
+    const waiting = [...offsetsOf(common(chosen, neverDelivered(view)))];
+    const excluded = runsOf(waiting.filter((at) => !this.isWanted(at)));
+    if (excluded.length === 0) return undefined;
+    return { change: planExclusion(view, excluded), claim: undefined };
+  }
+
+  /** Makes the filter exclude the offsets that end in this digit. */
+  narrow(digit: number): void {
+    this.#unwanted = [...this.#unwanted, digit];
   }
 
   isWanted(at: number): boolean {
@@ -216,8 +231,10 @@ export class GroupHarness {
     { rejection }: Settlement,
   ): boolean {
     if (!this.apply(change)) return false;
-    if (rejection === undefined)
-      for (const at of offsetsOf(settled)) this.ledger.of(at).acknowledged = true;
+    for (const at of offsetsOf(settled)) {
+      if (rejection === undefined) this.ledger.of(at).acknowledged = true;
+      else this.ledger.of(at).failed = true;
+    }
     return true;
   }
 
@@ -265,6 +282,7 @@ export class GroupHarness {
     this.ledger.forget();
     for (let at: number = this.first; at < target; at++) {
       if (!this.ledger.hasRow(at)) this.ledger.of(at).acknowledged = true;
+      else this.ledger.of(at).given = true;
     }
     for (const row of this.rows('dead'))
       for (const at of offsetsOf(row.runs)) this.ledger.of(at).dead = true;

@@ -7,6 +7,10 @@ import type { GroupHarness } from './group-harness.ts';
 
 /** A message's history since the last seek. */
 interface Past {
+  /** It was in a claim, so it may have an attempt. */
+  given: boolean;
+  /** It was nacked, so no filter excludes it. */
+  failed: boolean;
   acknowledged: boolean;
   dead: boolean;
   /** Later messages of its key went ahead while it was dead, so it is exempt from key ordering. */
@@ -65,17 +69,22 @@ export class GroupLedger {
     const { state } = this.#group.content;
     const committed = committedOf(state, this.#group.first);
     for (let at: number = this.#group.first; at < Math.min(state.claimed, this.#group.next); at++) {
-      const isDone = this.of(at).acknowledged || !this.#group.isWanted(at);
       const hasRow = this.hasRow(at);
-      if (isDone) {
+      if (this.of(at).acknowledged) {
         expect(out.has(at), `${at} is done and out`).toBe(false);
         expect(hasRow, `${at} is done and has a row`).toBe(false);
         continue;
       }
+      if (!this.#mustArrive(at)) continue;
       expect(out.has(at) || hasRow, `${at} is lost`).toBe(true);
       if (at < committed) expect(hasRow, `committed passes ${at}`).toBe(true);
     }
     expect(committed).toBeLessThanOrEqual(Math.max(state.claimed, this.#group.first));
+  }
+
+  #mustArrive(at: number): boolean {
+    const { failed, dead, redriven } = this.of(at);
+    return this.#group.isWanted(at) || failed || dead || redriven;
   }
 
   /** At most one claim has messages of a key, and none of them overtakes an earlier open message of that key. */
@@ -95,7 +104,8 @@ export class GroupLedger {
     for (const at of offsetsOf(claim.runs)) {
       expect(this.of(at).acknowledged, `${at} is given again though done`).toBe(false);
       expect(this.of(at).dead, `${at} is given though dead`).toBe(false);
-      expect(this.#group.isWanted(at)).toBe(true);
+      expect(this.#group.isWanted(at) || this.of(at).given, `${at} is excluded`).toBe(true);
+      this.of(at).given = true;
       if (this.#group.settings.ordering === 'key') this.#checkOrder(claim, at);
     }
   }
@@ -106,7 +116,7 @@ export class GroupLedger {
     for (let at: number = this.#group.first; at < delivered; at++) {
       const { acknowledged, dead, redriven } = this.of(at);
       const isDone = acknowledged || dead || redriven;
-      const isOpen = this.#group.keyOf(offset(at)) === key && this.#group.isWanted(at) && !isDone;
+      const isOpen = this.#group.keyOf(offset(at)) === key && this.#mustArrive(at) && !isDone;
       if (isOpen) expect(hasOffset(claim.runs, at), `${delivered} goes before ${at}`).toBe(true);
     }
   }
@@ -116,7 +126,13 @@ export class GroupLedger {
   }
 
   of(at: number): Past {
-    const past = this.#past.get(at) ?? { acknowledged: false, dead: false, redriven: false };
+    const past = this.#past.get(at) ?? {
+      given: false,
+      failed: false,
+      acknowledged: false,
+      dead: false,
+      redriven: false,
+    };
     this.#past.set(at, past);
     return past;
   }

@@ -113,6 +113,12 @@ class Run {
     this.#group.nowMs += steps[a % steps.length] ?? 1;
   }
 
+  /** A plan that was made under the earlier filter could still claim what the new one excludes. */
+  #narrow(b: number): void {
+    while (this.#pending.length > 0) this.#land(0);
+    for (const digit of [b, b + 3, b + 4]) this.#group.narrow(digit % 10);
+  }
+
   #rare(a: number, b: number): void {
     const group = this.#group;
     const { first, next } = group;
@@ -126,6 +132,7 @@ class Run {
       () => {
         group.settings = { ...group.settings, maxAttempts: 1 + (b % 5) };
       },
+      () => this.#narrow(b),
     ];
     rare[a % rare.length]?.();
   }
@@ -140,7 +147,7 @@ const steps = fc.array(fc.tuple(fc.nat(12), fc.nat(1_000), fc.nat(1_000)), {
 const KINDS: readonly (readonly [string, HarnessOptions])[] = [
   ['S2 S3 S4 S5 S7 S8 S12: shared, unordered', {}],
   ['S4 F9: shared, with a filter', { unwanted: [1, 2, 6] }],
-  ['S13: ordered by two keys', settings({ ordering: 'key' }, ['x', 'y', undefined, 'x', 'z'])],
+  ['S13 F9: ordered by two keys', settings({ ordering: 'key' }, ['x', 'y', undefined, 'x', 'z'])],
   ['S16: single active', settings({ mode: 'single_active' })],
   [
     'S13 S16: single active, ordered by one key',

@@ -45,6 +45,7 @@ import { takeSlices } from '../../read/page-slices.ts';
 import type { Scan } from '../../read/scan-page.ts';
 import type { LoadedGroup } from '../load-group.ts';
 import { collectFresh, collectRuns, groupScan, prefetchRuns } from './collect-messages.ts';
+import { planExcluded } from './exclude-waiting.ts';
 
 export interface Redelivery {
   readonly attempt: number;
@@ -137,7 +138,7 @@ async function takeFresh(
 
 async function takeFromRuns(
   dependencies: Dependencies,
-  { loaded, view, receiver, bytesMax }: TakeContext,
+  { loaded, view, receiver, bytesMax, scheduling }: TakeContext,
   { source, max, member }: Take & { readonly source: Returned },
 ): Promise<Taken | 'blocked' | undefined> {
   const isRows = source.kind === 'rows';
@@ -166,6 +167,8 @@ async function takeFromRuns(
     };
     return { change: planLost(view, found.lost), gap };
   }
+  const exclusion = await planExcluded(dependencies, { loaded, view, scheduling }, found.chunks);
+  if (exclusion !== undefined) return { change: exclusion };
   const planned = isRows
     ? planRowClaim(claiming, found.runs)
     : planTakeover(claiming, source.claim, found.runs);
