@@ -1,4 +1,5 @@
 /** `varve/testing`: builds the event that a push target gets, with the service's own encoder (SPEC DV2). */
+import { createHash } from 'node:crypto';
 import { invalid } from './client/client-error.ts';
 import { Message } from './client/message.ts';
 import { type Warn, warnOnConsole, warnOnce } from './client/options.ts';
@@ -23,6 +24,8 @@ export type EventOptions = (
   | { readonly queue: string }
 ) & {
   readonly region?: string;
+  /** The `sourceId` of the messages. Pass another to test a restore. By default it depends only on the source's name. */
+  readonly sourceId?: string;
   /** The ordering of the group, `none` by default. */
   readonly ordering?: 'none' | 'key' | 'stream';
   /** Whether the group or queue has a single active consumer. */
@@ -69,6 +72,7 @@ export interface PushEvent {
     varve: {
       stream: string;
       group?: string;
+      source_id?: string;
       offset: number;
       origin_id: string;
       content_type: string;
@@ -103,7 +107,14 @@ export function pushEvent(
     'queue' in options
       ? { stream: nameOf(options.queue) }
       : { stream: nameOf(options.stream ?? 'test'), group: options.group ?? 'test' };
-  const source = { ...names, ordering, isSingleActive: singleActive, target: { timeoutMs } };
+  const { sourceId = createHash('md5').update(names.stream).digest('hex') } = options;
+  const source = {
+    ...names,
+    sourceId,
+    ordering,
+    isSingleActive: singleActive,
+    target: { timeoutMs },
+  };
   const idPrefix = idPrefixOf('0'.repeat(32), 1);
   const Records = [messages].flat().map((message, index) => {
     const record = recordOf(message, `messages[${index}]`, onWarning);

@@ -7,7 +7,7 @@ import { storedEndWarning } from '../wire/relative-start.ts';
 import { WAIT_SECONDS_MAX } from '../wire/request-limits.ts';
 import { ClientError, invalid } from './client-error.ts';
 import type { Duration } from './duration.ts';
-import type { ReadFilterOptions } from './filter.ts';
+import { type ReadFilterOptions, sourceHeader } from './filter.ts';
 import { jsonRequest } from './json-request.ts';
 import { decodedAnswer } from './message-object.ts';
 import { type Warn, warnOnConsole } from './options.ts';
@@ -93,21 +93,25 @@ export class Consumer {
   /** Overwrites the offset, even with a lower one. Returns the stored offset, as {@link ack} does. */
   async set(next: number): Promise<number> {
     this.#forgetEndedReader();
-    return (await this.#request('PUT', this.#path, { next })).next;
+    return (await this.#request('PUT', this.#path, { body: { next } })).next;
   }
 
   /**
    * Advances the offset past this message. Never moves back, so duplicate and late acks are safe. Rejects with
-   * `consumer_rewound` after a rewind since `generation`, by default that of this client's latest reader.
+   * `consumer_rewound` after a rewind since `generation`, by default that of this client's latest reader. After a
+   * restore since `sourceId`, which has the same default, it stores at most the restore point, and warns.
    */
   async ack(
     through: number,
-    options?: { readonly generation?: number | undefined },
+    options?: { readonly generation?: number | undefined; readonly sourceId?: string | undefined },
   ): Promise<number> {
     const { stream, name } = this.#options;
     const reader = this.#tools.readers?.latest(stream, name);
     const generation = options?.generation ?? reader?.generation;
-    const stored = await this.#request('POST', `${this.#path}/ack`, { through, generation });
+    const stored = await this.#request('POST', `${this.#path}/ack`, {
+      body: { through, generation },
+      sourceId: options?.sourceId ?? reader?.sourceId,
+    });
     if (generation !== undefined && reader?.generation === generation)
       reader.generation = stored.generation ?? generation;
     return stored.next;
@@ -145,9 +149,12 @@ export class Consumer {
     let busyAtMs = this.#nowMs();
     let page = await this.#next(options, { poller, leftMs: idleMs }, undefined);
     if (page?.hasStartPastEnd) this.#tools.warn?.(storedEndWarning(this.#options.name, page.next));
+    let sourceId: string | undefined;
     while (page !== undefined) {
-      const current: Page = page;
-      const isFinished = yield* this.#deliver(current, options);
+      const isFinished = yield* this.#deliver(page, options);
+      // An older server states no source, which counts as no change.
+      sourceId = page.sourceId ?? sourceId;
+      const current: Page = { ...page, sourceId };
       if (current.count > 0) busyAtMs = this.#nowMs();
       const leftMs = Math.max(busyAtMs + idleMs - this.#nowMs(), 0);
       const isIdle = current.isUpToDate && leftMs === 0 && !signal.aborted;
@@ -163,6 +170,7 @@ export class Consumer {
     options: ConsumeOptions & ReportsGeneration & { readonly signal: AbortSignal },
   ): AsyncGenerator<Page, boolean, void> {
     if (page.generation !== undefined) options.onGeneration?.(page.generation);
+    if (page.sourceId !== undefined) options.onSource?.(page.sourceId);
     if (page.gap !== undefined) options.onGap?.(page.gap);
     if (page.count === 0) return false;
     const checked = this.#schema
@@ -187,7 +195,7 @@ export class Consumer {
   /** Uses a read because, unlike `ack`, it checks that the stream was not recreated. */
   async #commit(page: Page, stop: AbortSignal): Promise<void> {
     const { transport, retrying, signal, warn = warnOnConsole } = this.#tools;
-    const query = { ...this.#query({}, page), limit: 1, onGap: 'continue' } as const;
+    const query = { ...this.#query({}, page), warn, limit: 1, onGap: 'continue' } as const;
     const deadline = new StopDeadline(retrying.timer, stop);
     try {
       await deadline.limit(signal, (limited) =>
@@ -235,6 +243,7 @@ export class Consumer {
       ...query,
       limit: options.pageMessages,
       streamId: before?.streamId,
+      sourceId: before?.sourceId,
       commit: before?.next,
       generation: before?.generation,
     };
@@ -243,10 +252,10 @@ export class Consumer {
   async #request(
     method: 'GET' | 'PUT' | 'POST',
     path: string,
-    body?: object,
+    { body, sourceId }: { readonly body?: object; readonly sourceId?: string | undefined } = {},
   ): Promise<ConsumerInfo> {
     const { retrying, signal } = this.#tools;
-    const send = jsonRequest(this.#tools, { method, path }, body);
+    const send = jsonRequest(this.#tools, { method, path, headers: sourceHeader(sourceId) }, body);
     const text = new TextDecoder().decode(await retried(retrying, signal, () => send(signal)));
     const next = integer(/"next":([0-9]+)[,}]/.exec(text)?.[1], 'next');
     const info: ConsumerInfo = decodedAnswer('the body', () => JSON.parse(text));

@@ -12,7 +12,7 @@ export interface EventBatch {
 }
 
 /** `{"messages":[…],"next":4,"tail":4}` */
-export function decodeEventBatch(data: Uint8Array): EventBatch {
+export function decodeEventBatch(data: Uint8Array, sourceId?: string): EventBatch {
   return decodedAnswer('a batch event', () => {
     const fields = membersOf(data, 0);
     const messages = fields.get('messages');
@@ -20,7 +20,7 @@ export function decodeEventBatch(data: Uint8Array): EventBatch {
     return {
       messages: scanElements(data, messages.start).map(({ start }) => {
         const message = membersOf(data, start);
-        return new Message(placeOf(data, message), recordOf(data, message));
+        return new Message({ ...placeOf(data, message), sourceId }, recordOf(data, message));
       }),
       next: integer(textOf(data, fields.get('next')), 'next'),
     };

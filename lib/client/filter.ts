@@ -1,5 +1,10 @@
 /** Filter options and the read request that carries them. A filter too long for a URL is sent by POST. */
-import { type ClientRequest, streamPath, superStreamPath } from './transport.ts';
+import {
+  type ClientHeaders,
+  type ClientRequest,
+  streamPath,
+  superStreamPath,
+} from './transport.ts';
 
 /**
  * Comma-separated values, an object of header and geo conditions, or an array of filters (SPEC F1-F3). A list as a
@@ -34,24 +39,31 @@ export interface ReadPlace {
   readonly stream: string;
   readonly accept: string;
   readonly isSuperStream?: boolean | undefined;
+  readonly sourceId?: string | undefined;
+}
+
+/** States what the offsets of a request belong to. An older server ignores it. */
+export function sourceHeader(sourceId: string | undefined): ClientHeaders {
+  return sourceId ? { 'varve-source-id': sourceId } : {};
 }
 
 export function readRequest(
-  { stream, accept, isSuperStream }: ReadPlace,
+  { stream, accept, isSuperStream, sourceId }: ReadPlace,
   { filter, match, matchUnfiltered, key }: ReadFilterOptions,
   parameters: Parameters,
 ): Omit<ClientRequest, 'signal' | 'waitMs'> {
   const pathOf = isSuperStream ? superStreamPath : streamPath;
+  const headers = { accept, ...sourceHeader(sourceId) };
   const requested = { ...parameters, key, match, match_unfiltered: matchUnfiltered };
   const text = filter === undefined ? undefined : queryText(filter);
   if (encodeURIComponent(`${text ?? ''}${key ?? ''}`).length <= QUERY_CHARS_MAX) {
     const path = pathOf(stream, 'messages');
-    return { method: 'GET', path, query: { ...requested, filter: text }, headers: { accept } };
+    return { method: 'GET', path, query: { ...requested, filter: text }, headers };
   }
   return {
     method: 'POST',
     path: pathOf(stream, 'read'),
-    headers: { accept, 'content-type': 'application/json' },
+    headers: { ...headers, 'content-type': 'application/json' },
     body: new TextEncoder().encode(JSON.stringify({ ...requested, filter })),
     changesNothing: parameters['commit'] === undefined,
   };

@@ -8,9 +8,16 @@ import { isFiltering } from './filter.ts';
 import { type LiveEvent, type LiveTools, liveEvents } from './live-events.ts';
 import type { Message } from './message.ts';
 import { newestStart } from './newest.ts';
-import { loadPage, type Page } from './page.ts';
+import { isFollowedRestore, loadPage, type Page } from './page.ts';
 import { Poller, type Polling } from './polling.ts';
-import { pageQuery, type ReadCursor, readPages, type StartOptions, startOf } from './read.ts';
+import {
+  pageQuery,
+  type ReadCursor,
+  type ReportsGeneration,
+  readPages,
+  type StartOptions,
+  startOf,
+} from './read.ts';
 import { pauseBeforeRetry, type Retrying } from './retry.ts';
 
 export interface FollowTools extends LiveTools {
@@ -22,7 +29,7 @@ export type FollowOptions = StartOptions;
 
 interface Follower {
   readonly tools: FollowTools;
-  readonly options: StartOptions & { readonly signal: AbortSignal };
+  readonly options: StartOptions & ReportsGeneration & { readonly signal: AbortSignal };
   readonly cursor: ReadCursor;
   /** Set when a gateway rejects event streams. */
   isPolling: boolean;
@@ -87,6 +94,7 @@ async function* poll(follower: Follower): AsyncGenerator<Message, void, void> {
 function* pageMessages(follower: Follower, page: Page): Generator<Message, void, void> {
   const { cursor } = follower;
   cursor.streamId = page.streamId;
+  noteSource(follower, page);
   cursor.from = page.start;
   for (const message of page.messages) {
     cursor.from = message.offset + 1;
@@ -96,11 +104,19 @@ function* pageMessages(follower: Follower, page: Page): Generator<Message, void,
   cursor.from = page.next;
 }
 
+/** An older server states no source, which counts as no change. */
+function noteSource({ cursor, options }: Follower, { sourceId }: Pick<Page, 'sourceId'>): void {
+  if (sourceId === undefined) return;
+  cursor.sourceId = sourceId;
+  options.onSource?.(sourceId);
+}
+
 async function* stayLive(follower: Follower): AsyncGenerator<Message, void, void> {
   const { tools, options, cursor } = follower;
   let pings = 0;
   for await (const event of liveEvents(tools, pageQuery(options, cursor), options.signal)) {
     follower.wasLive = true;
+    noteSource(follower, event);
     // The first ping arrives on connect; only a second shows that the connection is stable.
     if (event.kind !== 'ping' || ++pings > 1) follower.failures = 0;
     yield* eventMessages(follower, event);
@@ -138,6 +154,8 @@ function goTo({ cursor, options }: Follower, offset: number): void {
 async function recover(follower: Follower, error: unknown): Promise<void> {
   const { tools, options, cursor } = follower;
   if (!(error instanceof ClientError)) throw error;
+  // The next page goes back to the restore point.
+  if (isFollowedRestore(error, pageQuery(options, cursor))) return;
   if (error.status === 406 && !follower.isPolling) {
     follower.isPolling = true;
     return;

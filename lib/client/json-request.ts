@@ -6,11 +6,11 @@ import type { ClientRequest } from './transport.ts';
 /** Encodes `body` at once, unless it is JSON text. Each call of the result makes one attempt. */
 export function jsonRequest(
   { transport, warn }: Pick<DeliveryTools, 'transport' | 'warn'>,
-  request: Omit<ClientRequest, 'body' | 'headers' | 'signal'>,
+  request: Omit<ClientRequest, 'body' | 'signal'>,
   body: object | string | undefined,
 ): (signal: AbortSignal) => Promise<Uint8Array> {
   const content = body && {
-    headers: { 'content-type': 'application/json' },
+    headers: { ...request.headers, 'content-type': 'application/json' },
     body: new TextEncoder().encode(jsonText(body, warn)),
   };
   return async (signal) => {

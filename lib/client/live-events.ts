@@ -11,9 +11,11 @@ import type { Message } from './message.ts';
 import {
   type Gap,
   integer,
+  type Page,
   type PageQuery,
   parseGap,
   reportReadWarnings,
+  sourceIdIn,
   startQuery,
 } from './page.ts';
 import { eventError } from './problem.ts';
@@ -37,11 +39,12 @@ export async function* liveEvents(
   { transport, timer }: LiveTools,
   query: PageQuery,
   signal: AbortSignal,
-): AsyncGenerator<LiveEvent, void, void> {
+): AsyncGenerator<LiveEvent & Pick<Page, 'sourceId'>, void, void> {
   const place = {
     stream: query.stream,
     isSuperStream: query.isSuperStream,
     accept: 'text/event-stream',
+    sourceId: query.sourceId,
   };
   const { response, close } = await transport.open({
     ...readRequest(place, query, startQuery(query)),
@@ -49,10 +52,11 @@ export async function* liveEvents(
   });
   try {
     reportReadWarnings(response.headers, query);
+    const sourceId = sourceIdIn(response.headers);
     for await (const event of serverEvents(response, { timer, signal })) {
       if (event.name === 'message') return;
-      const live = liveEvent(event);
-      if (live !== undefined) yield live;
+      const live = liveEvent(event, sourceId);
+      if (live !== undefined) yield { ...live, sourceId };
     }
   } finally {
     close();
@@ -60,11 +64,14 @@ export async function* liveEvents(
 }
 
 /** Ignores unknown events for forward compatibility. */
-function liveEvent({ name, data }: ServerEvent): LiveEvent | undefined {
+function liveEvent(
+  { name, data }: ServerEvent,
+  sourceId: string | undefined,
+): LiveEvent | undefined {
   const text = () => new TextDecoder().decode(data);
   switch (name) {
     case 'batch':
-      return { kind: 'batch', ...decodeEventBatch(data) };
+      return { kind: 'batch', ...decodeEventBatch(data, sourceId) };
     case 'gap':
       return { kind: 'gap', gap: parseGap(text()) };
     case 'ping':

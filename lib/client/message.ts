@@ -18,6 +18,11 @@ export interface JsonMembers {
 
 export class Message<Payload = unknown> {
   readonly offset: number;
+  /**
+   * What the offset belongs to. It is opaque, differs for each stream or partition, and changes when that is recreated or
+   * restored. Undefined from a server before 0.6.0, which counts as no change.
+   */
+  readonly sourceId?: string | undefined;
   /** When the service accepted the message, in epoch milliseconds. */
   readonly timestamp: number;
   readonly body: Uint8Array;
@@ -28,10 +33,15 @@ export class Message<Payload = unknown> {
   readonly #properties: Uint8Array | undefined;
 
   constructor(
-    place: { readonly offset: number; readonly timestamp: number },
+    place: {
+      readonly offset: number;
+      readonly timestamp: number;
+      readonly sourceId?: string | undefined;
+    },
     { body, contentType, key, routingKey, headers, properties }: WireRecord,
   ) {
     this.offset = place.offset;
+    this.sourceId = place.sourceId;
     this.timestamp = place.timestamp;
     this.body = body;
     this.contentType = contentType;

@@ -148,7 +148,7 @@ function converted(name: string, value: unknown): unknown {
 
 const PAGES =
   'stream key filter match matchUnfiltered fromDefault onGap pageBytes=max_bytes signal';
-const START = `${PAGES} from consumer commit generation track onFuture ifStreamId newest`;
+const START = `${PAGES} from consumer commit generation track onFuture ifStreamId sourceId newest`;
 const MEMBER = 'member max lease onLost onGap signal';
 const BATCH = 'publisher firstId=publishing_id epoch idempotencyKey signal';
 

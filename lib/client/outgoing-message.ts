@@ -57,7 +57,8 @@ const INCOMPLETE_COPY =
 /** Every method that takes a message starts here, so that it means the same and gets the same warnings everywhere. */
 export function prepareMessage(given: OutgoingMessage, warn: Warn | undefined): LineEntry {
   if (isIncompleteCopy(given)) warnOnce(warn ?? warnOnConsole, INCOMPLETE_COPY);
-  const message = given instanceof Message ? copyOf(given) : normalize.message(given, warn);
+  const message =
+    given instanceof Message ? copyOf(given) : normalize.message(withoutSource(given), warn);
   const { publishingId: id, idempotencyKey: key } = message;
   const idempotencyKey = key === undefined ? undefined : encodeIdempotencyKey(key);
   return { record: encodeMessage(message), id, delay: writeDelay(message), idempotencyKey };
@@ -67,6 +68,13 @@ export function prepareMessage(given: OutgoingMessage, warn: Warn | undefined): 
 function isIncompleteCopy(given: OutgoingMessage): boolean {
   const { body, timestamp } = Object(given);
   return Boolean(body) && timestamp !== undefined && !('headers' in given && 'properties' in given);
+}
+
+/** A spread copy of a {@link Message} has a `sourceId`, which is no mistaken option. */
+function withoutSource(given: OutgoingMessage & Pick<Message, 'sourceId'>): OutgoingMessage {
+  if (typeof given !== 'object' || given === null || !('sourceId' in given)) return given;
+  const { sourceId: _, ...message } = given;
+  return message;
 }
 
 function copyOf(message: Message): OutgoingMessage {

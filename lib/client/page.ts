@@ -8,7 +8,7 @@ import { decodeRecord } from '../wire/record.ts';
 import { isRelativeStart } from '../wire/relative-start.ts';
 import { Malformed, VarintReader } from '../wire/varint.ts';
 import { canDecompress } from '../wire/zstd.ts';
-import { badAnswer } from './client-error.ts';
+import { badAnswer, ClientError } from './client-error.ts';
 import { isFiltering, type ReadFilterOptions, readRequest } from './filter.ts';
 import { Message } from './message.ts';
 import { headerWarnings, type Warn, warnOnce } from './options.ts';
@@ -34,6 +34,8 @@ export interface Page<Payload = unknown> {
   /** Whether the page reached the tail. */
   readonly isUpToDate: boolean;
   readonly streamId: string;
+  /** That of its messages, and of `next`. */
+  readonly sourceId?: string | undefined;
   /** Set if the page starts at a consumer's stored offset. A commit that has it cannot undo a rewind. */
   readonly generation?: number;
   /** Set if a consumer's read started at a position that moves, such as `next`, instead of a stored offset. */
@@ -51,6 +53,10 @@ export interface PageQuery extends ReadFilterOptions {
   readonly from: number | string | undefined;
   /** From earlier pages. A mismatch fails with `stream_recreated`. */
   readonly streamId: string | undefined;
+  /** What `from` and `commit` belong to. */
+  readonly sourceId?: string | undefined;
+  /** Goes back to a restore point, although `onFuture` is `error`. */
+  readonly followsRestore?: boolean;
   readonly onGap: 'continue' | 'error';
   readonly onFuture: 'clamp' | 'error';
   readonly limit?: number | undefined;
@@ -72,9 +78,30 @@ export async function loadPage(
   query: PageQuery,
   signal: AbortSignal,
 ): Promise<Page> {
+  try {
+    return await requestPage(transport, query, signal);
+  } catch (error) {
+    if (!isFollowedRestore(error, query)) throw error;
+    return await requestPage(transport, { ...query, onFuture: 'clamp' }, signal);
+  }
+}
+
+/** A running reader refuses to be clamped to the tail, so it first meets a restore as an error (SPEC O23). */
+export function isFollowedRestore(error: unknown, { followsRestore }: PageQuery): boolean {
+  return (
+    followsRestore === true && error instanceof ClientError && error.code === 'stream_restored'
+  );
+}
+
+async function requestPage(
+  transport: Transport,
+  query: PageQuery,
+  signal: AbortSignal,
+): Promise<Page> {
   const { limit, bytesMax, until, waitSeconds } = query;
   const accept = canDecompress() ? `${MESSAGES_TYPE}; ${BLOCKS_PARAMETER}` : MESSAGES_TYPE;
-  const place = { stream: query.stream, isSuperStream: query.isSuperStream, accept };
+  const { stream, isSuperStream, sourceId } = query;
+  const place = { stream, isSuperStream, sourceId, accept };
   const bounds = { limit, max_bytes: bytesMax, until, wait: waitSeconds };
   const response = await transport.exchange({
     ...readRequest(place, query, { ...startQuery(query), ...bounds }),
@@ -87,6 +114,10 @@ export async function loadPage(
 
 export function reportReadWarnings(headers: Headers, { warn }: PageQuery): void {
   if (warn) for (const { message } of headerWarnings(headers)) warnOnce(warn, String(message));
+}
+
+export function sourceIdIn(headers: Headers): string | undefined {
+  return headers.get('varve-source-id') ?? undefined;
 }
 
 /** Query parameters shared by pages and event streams. */
@@ -116,7 +147,9 @@ function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
   const start = gap?.firstAvailable ?? resolvedOffset(headers.get('varve-resolved'));
   const requested = gap?.requested ?? start;
   const isOffset = typeof from === 'number' && from >= 0 && !track;
-  const isExact = isOffset && !headers.has('varve-clamped');
+  const isRestored = headerWarnings(headers).some(({ code }) => code === 'stream_restored');
+  const isExact = isOffset && !headers.has('varve-clamped') && !isRestored;
+  const sourceId = sourceIdIn(headers);
   const isFiltered = isFiltering(query);
   // A filtered long poll may hit a gap after skipping some messages.
   if (isExact && (isFiltered ? requested < from : requested !== from)) {
@@ -125,12 +158,13 @@ function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
   const skipped = skippedCount(frames, start);
   checkContiguous(frames, { start: start - skipped, next, isFiltered });
   return {
-    messages: { [Symbol.iterator]: () => decodeMessages(frames, start) },
+    messages: { [Symbol.iterator]: () => decodeMessages(frames, start, sourceId) },
     count: frames.reduce((sum, frame) => sum + frame.count, 0) - skipped,
     start,
     next,
     isUpToDate: headers.get('varve-up-to-date') === 'true',
     streamId,
+    sourceId,
     ...(headers.has('varve-generation') && { generation: Number(headers.get('varve-generation')) }),
     ...(gap && { gap }),
     ...(query.consumer !== undefined && consumerStart(headers)),
@@ -175,13 +209,17 @@ function checkContiguous(frames: readonly Frame[], { start, next, isFiltered }: 
     throw badAnswer(`the page ends at offset ${end}, expected ${next}`);
 }
 
-function* decodeMessages(frames: readonly Frame[], start: number): Generator<Message, void, void> {
+function* decodeMessages(
+  frames: readonly Frame[],
+  start: number,
+  sourceId: string | undefined,
+): Generator<Message, void, void> {
   for (const frame of frames) {
     for (const { base, count, timeMs: timestamp, records } of chunksOf(frame)) {
       const reader = new VarintReader(records);
       for (let offset = base; offset < base + count; offset++) {
         const record = wellFormed(() => decodeRecord(reader));
-        if (offset >= start) yield new Message({ offset, timestamp }, record);
+        if (offset >= start) yield new Message({ offset, timestamp, sourceId }, record);
       }
     }
   }

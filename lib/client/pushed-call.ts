@@ -11,6 +11,8 @@ export interface PushedCall extends Order {
   /** In delivery order, each with its id. */
   readonly messages: ReadonlyMap<DeliveredMessage, string>;
   readonly timeoutMs: number | undefined;
+  /** Undefined for a queue, and for a `raw` call from an older server. */
+  readonly group?: string | undefined;
 }
 
 export interface PushSource {
@@ -19,9 +21,11 @@ export interface PushSource {
   readonly isSuperStream?: boolean;
 }
 
-/** An older server sends only `stream`. */
+/** An older server sends only `stream` and `group`. */
 interface CallFields {
   readonly stream: string;
+  readonly group?: string | undefined;
+  readonly source_id?: string;
   readonly ordering?: string;
   readonly single_active?: boolean;
   readonly timeout_ms?: number;
@@ -81,6 +85,7 @@ function callOf(
     ...parseOrdering(fields?.ordering ?? 'key'),
     isSingleActive: fields?.single_active === true,
     timeoutMs: fields?.timeout_ms,
+    group: fields?.group,
   };
 }
 
@@ -96,7 +101,10 @@ function batchCall(fields: CallFields, source: PushSource, bytes: Uint8Array): P
   const messages = scanElements(bytes, list).map(({ start }) => {
     const members = membersOf(bytes, start);
     const id = stringOf(bytes, members.get('id')) ?? '';
-    return [new DeliveredMessage(bytes, members, { partition }), id] as const;
+    return [
+      new DeliveredMessage(bytes, members, { partition, sourceId: fields.source_id }),
+      id,
+    ] as const;
   });
   return callOf(fields, messages);
 }
@@ -121,7 +129,7 @@ function sqsMessage(record: SqsRecord, source: PushSource): DeliveredMessage {
   // Joined as text, so that numbers in the headers keep their digits.
   const bytes = encodeUtf8(`${fields.slice(0, -1)},"headers":{${headers.join()}}}`);
   const partition = partitionOf(varve.stream, source);
-  return new DeliveredMessage(bytes, membersOf(bytes, 0), { partition });
+  return new DeliveredMessage(bytes, membersOf(bytes, 0), { partition, sourceId: varve.source_id });
 }
 
 /** The `raw` format. Only the id and the body are signed. */
@@ -159,7 +167,11 @@ export function decodeRaw(
     base64: '',
   });
   const bytes = encodeUtf8(fields);
-  const partition = partitionOf(text('varve-stream') ?? '', source);
-  const message = new DeliveredMessage(bytes, membersOf(bytes, 0), { partition, body });
-  return callOf(undefined, [[message, id]]);
+  const stream = text('varve-stream') ?? '';
+  const message = new DeliveredMessage(bytes, membersOf(bytes, 0), {
+    sourceId: text('varve-source-id'),
+    partition: partitionOf(stream, source),
+    body,
+  });
+  return callOf({ stream, group: text('varve-group') }, [[message, id]]);
 }

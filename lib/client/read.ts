@@ -33,7 +33,12 @@ export interface StartOptions extends ReadFilterOptions {
   readonly fromDefault?: Position;
   /** Called before the first message after a gap. Without it, a gap fails with `offset_trimmed`. */
   readonly onGap?: (gap: Gap) => void;
-  /** For an offset past the tail: start at the tail (the default) or fail with 416 `offset_past_tail`. */
+  /** The `sourceId` that was saved with `from` or `commit`, so that a restore since then is noticed. */
+  readonly sourceId?: string | undefined;
+  /**
+   * By default, an offset past the tail starts at the tail, and one that a restore has lost goes back to the restore
+   * point with a warning. With `error`, they fail with `offset_past_tail` and `stream_restored`.
+   */
   readonly onFuture?: 'clamp' | 'error';
   /** Fails with `stream_recreated` unless the stream has this id. */
   readonly ifStreamId?: string;
@@ -51,6 +56,7 @@ export interface ReadOptions extends StartOptions {
 
 export interface ReportsGeneration {
   readonly onGeneration?: (generation: number) => void;
+  readonly onSource?: (sourceId: string) => void;
 }
 
 interface ReportsWarnings {
@@ -65,6 +71,8 @@ export interface ReadCursor {
   from: number | string | undefined;
   /** Undefined until the first response. */
   streamId: string | undefined;
+  /** The last that a response stated. */
+  sourceId?: string | undefined;
 }
 
 /** Each page repeats a warning. With a function of its own, every reader reports it once. */
@@ -72,10 +80,11 @@ export function withOwnWarnings<Options>(options: Options, warn: Warn | undefine
   return { ...options, warn: (message: string) => warn?.(message) };
 }
 
-export function startOf({ from, consumer }: StartOptions): ReadCursor {
+export function startOf({ from, consumer, sourceId }: StartOptions): ReadCursor {
   return {
     from: writePosition('from', from) ?? (consumer === undefined ? 'first' : undefined),
     streamId: undefined,
+    sourceId,
   };
 }
 
@@ -84,7 +93,7 @@ export function pageQuery(
   options: ReadOptions & ReportsWarnings & Pick<PageQuery, 'isSuperStream'>,
   cursor: ReadCursor,
 ): PageQuery {
-  const { from, streamId } = cursor;
+  const { from, streamId, sourceId } = cursor;
   const { stream, onGap, onFuture = 'clamp', until, pageBytes } = options;
   const { filter, match, matchUnfiltered, key } = options;
   return {
@@ -96,6 +105,8 @@ export function pageQuery(
     key,
     from,
     streamId: streamId ?? options.ifStreamId,
+    sourceId,
+    followsRestore: onFuture !== 'error',
     onGap: onGap === undefined ? 'error' : 'continue',
     // Clamping an offset that the server returned would move the reader back.
     onFuture: streamId === undefined ? onFuture : 'error',
@@ -128,9 +139,12 @@ export async function loadTracked(
 ): Promise<Page> {
   const page = await load(query, signal);
   if (!page.hasRelativeStart || query.consumer?.startsWith(NEVER_STORED_PREFIX)) return page;
-  const { gap, start, generation, streamId } = page;
+  const { gap, start, generation, streamId, sourceId } = page;
   // The page is read again, because another reader with this name may have stored its start first.
-  return await load({ ...query, commit: gap?.requested ?? start, generation, streamId }, signal);
+  return await load(
+    { ...query, commit: gap?.requested ?? start, generation, streamId, sourceId },
+    signal,
+  );
 }
 
 export async function* readPages(
@@ -140,6 +154,7 @@ export async function* readPages(
 ): AsyncGenerator<Page, void, void> {
   const abort = linkAbort(options.signal);
   let left = options.limit ?? Number.POSITIVE_INFINITY;
+  let { sourceId } = cursor;
   const loadAt = (place: ReadCursor) => {
     const query = { ...pageQuery(options, place), limit: Math.min(left, READ_LIMIT_MAX) };
     return query.track ? loadTracked(load, query, abort.signal) : load(query, abort.signal);
@@ -150,7 +165,9 @@ export async function* readPages(
       const page: Page = await prefetch;
       if (page.generation !== undefined) options.onGeneration?.(page.generation);
       left -= page.count;
-      const behind = { from: page.next, streamId: page.streamId };
+      sourceId = page.sourceId ?? sourceId;
+      if (sourceId !== undefined) options.onSource?.(sourceId);
+      const behind = { from: page.next, streamId: page.streamId, sourceId };
       prefetch = isLast(page, left) ? undefined : loadAt(behind);
       // Prevents an unhandled rejection. The error is thrown when the page is awaited.
       prefetch?.catch(() => undefined);

@@ -21,16 +21,24 @@ export class DeliveredMessage<Payload = unknown> extends Message<Payload> {
   /** Set for super streams. */
   readonly partition: number | undefined;
 
-  /** A push call has the `partition`, and in one format the `body`, outside the message's fields. */
+  /** The `sourceId` is outside the message's fields. In a push call so is the `partition`, and in one format the `body`. */
   constructor(
     source: Uint8Array,
     fields: Members,
     {
+      sourceId,
       partition,
       body,
-    }: { readonly partition?: number | undefined; readonly body?: Uint8Array } = {},
+    }: {
+      readonly sourceId?: string | undefined;
+      readonly partition?: number | undefined;
+      readonly body?: Uint8Array;
+    } = {},
   ) {
-    super(placeOf(source, fields), { ...recordOf(source, fields), ...(body && { body }) });
+    super(
+      { ...placeOf(source, fields), sourceId },
+      { ...recordOf(source, fields), ...(body && { body }) },
+    );
     const count = (name: string) => {
       const text = textOf(source, fields.get(name));
       return text === undefined ? undefined : integer(text, name);
@@ -82,7 +90,8 @@ export function deliveredIn(
 ): readonly DeliveredMessage[] {
   const messages = fields.get('messages');
   if (messages === undefined || !fields.has(lastField)) throw badAnswer('the body is truncated');
+  const sourceId = stringOf(bytes, fields.get('source_id'));
   return scanElements(bytes, messages.start).map(
-    ({ start }) => new DeliveredMessage(bytes, membersOf(bytes, start)),
+    ({ start }) => new DeliveredMessage(bytes, membersOf(bytes, start), { sourceId }),
   );
 }

@@ -1,12 +1,13 @@
 /**
- * The generations of a client's readers. An ack sends the generation of its consumer's reader, so that it cannot
- * undo a rewind (SPEC C8).
+ * The generations and sources of a client's readers. An ack sends those of its consumer's reader, so that it can
+ * neither undo a rewind nor pass a restore point (SPEC C8, C12).
  */
 import type { ReportsGeneration } from './read.ts';
 
 interface Reader {
   readonly key: string;
   generation?: number | undefined;
+  sourceId?: string;
 }
 
 type Items<Item> = AsyncGenerator<Item, void, void>;
@@ -42,7 +43,10 @@ export class RunningReaders {
     const onGeneration = (generation: number) => {
       reader.generation = generation;
     };
-    return this.#tracked(reader, start({ ...options, onGeneration }));
+    const onSource = (sourceId: string): void => {
+      reader.sourceId = sourceId;
+    };
+    return this.#tracked(reader, start({ ...options, onGeneration, onSource }));
   }
 
   async *#tracked<Item>(reader: Reader, items: Items<Item>): Items<Item> {

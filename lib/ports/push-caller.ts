@@ -10,6 +10,7 @@ export interface PushCall extends Restorable {
   readonly stream: string;
   /** Absent for a queue. */
   readonly group?: string;
+  readonly sourceId: string;
   readonly ordering: Ordering;
   readonly isSingleActive?: boolean;
   /** The group and its epoch, for `messageIdOf`. */

@@ -51,6 +51,7 @@ export const ERROR_CODES = {
   push_enabled: kind(409, 'The messages are delivered by push'),
   publisher_fenced: kind(409, 'Another epoch of this publisher has taken over'),
   stream_recreated: kind(409, 'The stream was deleted and created again'),
+  stream_restored: kind(409, 'The stream was restored to before the position'),
   consumer_rewound: kind(409, 'The consumer was moved to an earlier offset'),
   queue_full: transient(409, 'The queue is full'),
   too_many_destinations: kind(409, 'The message has too many destinations'),

@@ -1,63 +1,14 @@
 /** Uses a store after its backup, and two restores of that backup, and compares the identifiers that they give out. */
-import { cpSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createAwsContext } from '../../lib/aws/create-context.ts';
-import { repairTable } from '../../lib/aws/restore/repair-table.ts';
-import { openFolder } from '../../lib/embedded/embedded-store.ts';
-import { openFolderAudit } from '../../lib/embedded/maintenance/audit-folder.ts';
 import { copyStore } from '../../lib/embedded/maintenance/copy-store.ts';
 import { reportedResult } from '../../lib/http/push/failure-report.ts';
 import { encodePayload } from '../../lib/http/push/payloads.ts';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../lib/process/system-random.ts';
-import { createMemoryObjects } from '../simulation/memory-objects.ts';
-import { createMemoryTable } from '../simulation/memory-table.ts';
 import { createApi, START_MS } from '../support/api.ts';
 import { createManualClock } from '../support/manual-clock.ts';
 import { GROUP, HOOK, pushing, QUEUE, STREAM } from '../support/push/pushing.ts';
 import { ok } from '../support/queues/queue-steps.ts';
+import { copyByHand, folders, tables } from '../support/restored-stores.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
-
-/** `open` gives the options of an API on the original store, and `restore` on a restored copy. */
-function tables(layout) {
-  const aws = { table: createMemoryTable(), objects: createMemoryObjects() };
-  return {
-    open: async () => ({ store: 'aws', aws }),
-    async restore(clock) {
-      const copy = { ...aws, table: createMemoryTable() };
-      for (const item of aws.table.items()) await copy.table.put({ item }, 'repair');
-      const parts = { clock, random: createSystemRandom(), meter: createPrometheusMeter() };
-      await Array.fromAsync(repairTable(createAwsContext({ ...copy, ...parts, layout })));
-      return { store: 'aws', aws: copy };
-    },
-  };
-}
-
-function folders(root, copy) {
-  const original = join(root, 'original');
-  const open = async (clock, folder = original) => {
-    const store = await openFolder({ folder, clock, writer: 'inline' });
-    return { openStore: () => ({ ...store, waker: createLocalWaker(), lanes: 'stream' }) };
-  };
-  return {
-    open,
-    async restore(clock) {
-      const folder = join(root, String(clock.nowMs()));
-      await copy(original, folder);
-      // Only the first start records the restore.
-      await (await openFolder({ folder, clock, writer: 'inline' })).close();
-      return await open(clock, folder);
-    },
-  };
-}
-
-async function copyByHand(from, to) {
-  cpSync(from, to, { recursive: true });
-  const { audit, close } = openFolderAudit(to, createManualClock(START_MS));
-  await Array.fromAsync(audit.repair()).finally(close);
-}
 
 const publish = (api, path, text) => ok(api, `POST ${path}/messages`, { messages: [{ text }] });
 

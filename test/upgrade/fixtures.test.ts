@@ -428,6 +428,17 @@ function testFixture(fixture) {
     await call(`POST ${projections}/${name}/redrive`, {});
     expect(await drain(`${projections}/${name}`)).toEqual(held);
   });
+
+  if (format < 15) return;
+
+  test('takes an event id from before its restore back to the point', async () => {
+    const { stream_id: id } = await call('GET streams/history');
+    await call('POST streams/history/messages', texts('new'));
+    const { text } = await api.call('GET /v1/streams/history/messages?as=sse&limit=1', {
+      headers: { 'last-event-id': `44,0,0,${id}` },
+    });
+    expect(text).toMatch(/event: restored\ndata: {"next":40,.*"text":"new"/s);
+  });
 }
 
 describe('the embedded schema', () => {

@@ -459,4 +459,6 @@ export const FEATURES = [
     ...(await writeMqttGroup(call)),
   ],
   writeProjections,
+  // `write-fixture.ts` records a restore in the streams of the first phases.
+  () => ['streams/history'],
 ];

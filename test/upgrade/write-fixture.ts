@@ -4,7 +4,7 @@
  *
  *   node test/upgrade/write-fixture.ts CHECKOUT embedded|aws NAME
  */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -28,6 +28,7 @@ const [claims, responses] = [{}, {}];
 
 if (format >= 6) await withServer(nowMs - 180_000, '1h', writeExpressHistory);
 await withServer(nowMs - 60_000, '1h', writeHistory);
+if (format >= 15) recordRestore(nowMs - 30_000);
 if (format > 1) await withServer(nowMs, '100ms', waitUntilPacked);
 // No more maintenance: tombstones and scheduled work are left for the build under test.
 await withServer(nowMs, '1h', async (call) => {
@@ -53,23 +54,37 @@ function readFolder() {
   return Object.fromEntries(files.map((path) => [path, readFileSync(join(folder, path))]));
 }
 
+function environmentAt(atMs) {
+  return {
+    FIXTURE_NOW_MS: String(atMs),
+    FIXTURE_AWS: awsFile,
+    VARVE_STORE: store,
+    VARVE_DATA: folder,
+    VARVE_BUCKET: 'fixture',
+    VARVE_TABLE: 'fixture',
+    AWS_REGION: 'us-east-1',
+    AWS_EC2_METADATA_DISABLED: 'true',
+  };
+}
+
+function recordRestore(atMs) {
+  const preload = import.meta.resolve('./server-preload.ts');
+  execFileSync(execPath, ['--import', preload, resolve(checkout, 'lib/audit.ts'), '--repair'], {
+    stdio: 'inherit',
+    env: environmentAt(atMs),
+  });
+}
+
 async function withServer(atMs, maintainEvery, use) {
   const hasMqtt = format >= 10 && atMs === nowMs && maintainEvery === '1h';
   const preload = import.meta.resolve('./server-preload.ts');
   const server = spawn(execPath, ['--import', preload, resolve(checkout, 'lib/server.ts')], {
     stdio: ['ignore', 'pipe', 'inherit'],
     env: {
-      FIXTURE_NOW_MS: String(atMs),
-      FIXTURE_AWS: awsFile,
+      ...environmentAt(atMs),
       VARVE_PORT: '0',
       ...(hasMqtt && { VARVE_MQTT_PORT: '0' }),
-      VARVE_STORE: store,
-      VARVE_DATA: folder,
-      VARVE_BUCKET: 'fixture',
-      VARVE_TABLE: 'fixture',
       VARVE_MAINTAIN_EVERY: maintainEvery,
-      AWS_REGION: 'us-east-1',
-      AWS_EC2_METADATA_DISABLED: 'true',
     },
   });
   const exited = once(server, 'exit');

@@ -53,6 +53,18 @@ export function isRewound(stored: StoredOffset, generation: number | undefined):
   return stored.next < offsetReached(generation);
 }
 
+/** A restore takes the stream and its stored offsets back, which is no rewind for a reader from before it. */
+export function generationAfterRestore(
+  generation: number | undefined,
+  stored: StoredOffset | undefined,
+  { point, restoredMs }: { readonly point: number; readonly restoredMs: number },
+): number | undefined {
+  if (generation === undefined) return undefined;
+  const isRestored = stored !== undefined && stored.writtenMs < restoredMs;
+  const reached = isRestored ? Math.min(stored.next, point) : point;
+  return Math.max(generation, 0 - reached);
+}
+
 /** An `advance` that does not move the offset is a no-op, so polling at the tail costs no writes. */
 export function applyOffsetChange(
   before: StoredOffset | undefined,

@@ -11,6 +11,10 @@ export interface Restore {
   readonly next: number;
   /** Groups have skipped the lost claim numbers, so their tokens need no tag. */
   readonly renumbered?: true;
+  /** A reader whose source id predates it goes back to `next`. Unset if 0.5.0 recorded it. */
+  readonly movesReaders?: true;
+  /** Every event id since then lists it, so an id that lists no restore predates it. */
+  readonly inEventIds?: true;
 }
 
 export interface Restorable {
@@ -20,7 +24,7 @@ export interface Restorable {
 
 export function withRestore({ restores = [] }: Restorable, restore: Restore): readonly Restore[] {
   const at = Math.max(restore.at, (restores.at(-1)?.at ?? 0) + 1);
-  return [...restores, { ...restore, at }];
+  return [...restores, { ...restore, at, movesReaders: true }];
 }
 
 /**

@@ -20,6 +20,7 @@ export function recordMarkedRestore(database: DatabaseSync, nowMs: number): void
       const restores = withRestore(decodeRestores(row), {
         at: nowMs,
         next: integerOf(row, 'next'),
+        inEventIds: true,
       });
       save.run(JSON.stringify(restores), integerOf(row, 'no'));
     }

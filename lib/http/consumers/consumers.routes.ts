@@ -10,7 +10,9 @@ import {
   showConsumer,
 } from '../../services/consumers/stored-offsets.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
+import { rollbackWarning } from '../../services/streams/missed-restore.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
+import { requestSource, SOURCE_HEADER } from '../read/source-header.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { offsetValue, timeValue } from '../schemas/log-values.ts';
@@ -137,6 +139,7 @@ export const consumerRoutes: readonly Route[] = [
     summary: 'Acknowledge an offset',
     description:
       'Stores `through` + 1 unless a higher offset is stored, so acknowledgements can be retried or reordered. An offset past the tail gets 400.',
+    headers: [SOURCE_HEADER],
     body: jsonBody(
       () =>
         z.strictObject({
@@ -153,9 +156,9 @@ export const consumerRoutes: readonly Route[] = [
       },
     ),
     response: json('The updated consumer.', consumer),
-    errors: [...STREAM_ERRORS, 'consumer_rewound'],
+    errors: [...STREAM_ERRORS, 'consumer_rewound', 'stream_recreated'],
     example: { body: '{"through":0}' },
-    async handle({ components, params: { stream, consumer: name }, body }) {
+    async handle({ components, params: { stream, consumer: name }, body, request }) {
       const { through, generation } = body;
       const input = { field: 'through', value: through };
       const change = {
@@ -164,9 +167,12 @@ export const consumerRoutes: readonly Route[] = [
         kind: 'advance',
         next: through + 1,
         generation,
+        source: requestSource(request),
         input,
       } as const;
-      return serializeConsumer(await saveOffset(components, change));
+      const saved = await saveOffset(components, change);
+      request.warnings.addAll([rollbackWarning(stream, 'through', saved.rollback)]);
+      return serializeConsumer(saved);
     },
   }),
   defineRoute({

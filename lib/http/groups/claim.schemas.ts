@@ -8,7 +8,13 @@ import { DELIVERY_STATUSES } from '../../services/groups/list-deliveries.ts';
 import { handlerError } from '../push/push.schemas.ts';
 import { gap } from '../read/page.schemas.ts';
 import { lazy } from '../schemas/lazy.ts';
-import { boundedText, NAME_FORM, offsetValue, timeValue } from '../schemas/log-values.ts';
+import {
+  boundedText,
+  NAME_FORM,
+  offsetValue,
+  sourceIdValue,
+  timeValue,
+} from '../schemas/log-values.ts';
 import { bodyFormField, message } from '../schemas/message.ts';
 import { POSITION_FORMS } from '../schemas/position-forms.ts';
 import { durationField } from '../schemas/settings.ts';
@@ -218,6 +224,7 @@ export const received = lazy(() =>
         'Lease expiry, after which unsettled messages are redelivered',
       ).nullable(),
       member: z.string(),
+      source_id: sourceIdValue().optional(),
       ordering: z
         .enum(['key', 'stream'])
         .optional()

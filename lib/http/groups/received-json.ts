@@ -61,6 +61,7 @@ function render(
     deadline: delivered?.claim.deadlineMs ?? null,
     member,
     ...location,
+    source_id: delivered?.sourceId,
     ...(delivered?.ordering !== 'none' && { ordering: delivered?.ordering }),
   };
   writer.utf8(`${JSON.stringify(claimed).slice(0, -1)},"messages":[`);

@@ -76,6 +76,7 @@ export type ResponseHeader =
   | 'ETag'
   | 'ETag?'
   | 'Varve-Next'
+  | 'Varve-Source-Id'
   | 'Varve-Stream-Id'
   | 'Varve-Resolved'
   | 'Varve-First?'

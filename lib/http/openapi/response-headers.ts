@@ -47,6 +47,10 @@ export function describeHeaders(schemas: JsonSchemas): { readonly [name: string]
     },
     'Varve-Next': always('Pass this as `from` to continue.', OFFSET),
     'Varve-Stream-Id': always('Changes if the stream is recreated.', { type: 'string' }),
+    'Varve-Source-Id': always(
+      'What the offsets belong to. Changes if the stream is recreated or restored.',
+      { type: 'string' },
+    ),
     'Varve-Resolved': always('How the start position was resolved, as JSON.', json(resolved)),
     'Varve-First': unlessImmutable('The first retained offset.', OFFSET),
     'Varve-Tail': unlessImmutable('The offset of the next message to be published.', OFFSET),

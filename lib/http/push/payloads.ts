@@ -57,7 +57,7 @@ export function encodePayload(call: PushCall, context: PayloadContext): Payload 
 }
 
 function batchBody(call: PushCall): Uint8Array {
-  const { stream, group, chunks } = call;
+  const { stream, group, sourceId, chunks } = call;
   const expected = chunks.reduce(
     (sum, { records, count }) => sum + records.length + count * 192,
     0,
@@ -65,7 +65,8 @@ function batchBody(call: PushCall): Uint8Array {
   const marked = messagesOf({ chunks: chunks.filter((chunk) => mentions(chunk, ORIGIN_HEADER)) });
   const origins = new Map(marked.map((one) => [one.offset, originOf(one, call)]));
   const writer = new ByteWriter(expected + 1024);
-  writer.utf8(`${JSON.stringify({ stream, group, ...callTerms(call) }).slice(0, -1)},"messages":[`);
+  const fields = { stream, group, source_id: sourceId, ...callTerms(call) };
+  writer.utf8(`${JSON.stringify(fields).slice(0, -1)},"messages":[`);
   writeBatch(writer, call, {
     base64: false,
     parsed: false,
@@ -101,6 +102,8 @@ function rawPayload(call: PushCall): Payload {
       ...Object.fromEntries(occurrence),
       'content-type': contentType,
       'varve-stream': encodeURIComponent(call.stream),
+      ...(call.group !== undefined && { 'varve-group': encodeURIComponent(call.group) }),
+      'varve-source-id': call.sourceId,
       'varve-offset': String(message.offset),
       'varve-attempt': attemptOf(message, call),
       'varve-timestamp': String(message.timeMs),

@@ -59,6 +59,7 @@ export function sqsRecord(message: Message, call: CallSource, { region, nowMs }:
     varve: {
       stream: call.stream,
       group: call.group,
+      source_id: call.sourceId,
       offset,
       origin_id: originOf(message, call),
       properties: record.properties && parsePart(record.properties),

@@ -19,7 +19,7 @@ import { delivered, ONE_BODY, received, redriveSchema } from '../groups/claim.sc
 import { keysFullField, topKeysField } from '../groups/top-keys.ts';
 import { pushField, serializePush } from '../push/push.schemas.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
-import { streamIdValue, timeValue } from '../schemas/log-values.ts';
+import { sourceIdValue, streamIdValue, timeValue } from '../schemas/log-values.ts';
 import { requestFields, responseFields, responseSchema } from '../schemas/settings.ts';
 import { type Warning, warningList } from '../shared/warnings.ts';
 import { earlyEvictionField, effective, serializeEviction } from '../streams/stream.schemas.ts';
@@ -131,7 +131,7 @@ export const getRequest = lazy(() =>
 );
 
 export const getResult = lazy(() =>
-  z.object({ messages: z.array(queueMessage()), depth: depth() }),
+  z.object({ messages: z.array(queueMessage()), source_id: sourceIdValue(), depth: depth() }),
 );
 
 export const purgeResult = lazy(() =>

@@ -293,7 +293,7 @@ export const queueRoutes: readonly Route[] = [
         const writer = new ByteWriter();
         writer.ascii('{"messages":[');
         writeBatch(writer, result, { base64, parsed: query.body === 'parsed', isQueue: true });
-        writer.ascii(`],"depth":${result.depth}}`);
+        writer.ascii(`],"source_id":"${result.sourceId}","depth":${result.depth}}`);
         return writer.finish();
       };
       const bytes = render(query.body === 'base64');

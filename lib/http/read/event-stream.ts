@@ -1,7 +1,9 @@
 /** Encodes server-sent events (SPEC LR3). Bodies with line breaks use base64, so they cannot inject events. */
 
+import { parseEventSourceId, type Source } from '../../core/log/source-id.ts';
 import type { FollowEvent, Progress } from '../../services/read/follow-stream.ts';
 import type { EventBytes } from '../shared/response.ts';
+import type { Warning } from '../shared/warnings.ts';
 import type { BodyEncoding } from './message-json.ts';
 import { serializeGap } from './page-response.ts';
 import { batchEvent } from './shared-batch.ts';
@@ -9,8 +11,8 @@ import { batchEvent } from './shared-batch.ts';
 export type SentEvent = Exclude<FollowEvent, { kind: 'advance' }>;
 
 /** The part of an event's id that is the same for the whole response. */
-interface EventOrigin {
-  readonly streamId: string;
+export interface EventOrigin {
+  readonly sourceId: string;
   readonly generation?: number | undefined;
 }
 
@@ -30,6 +32,16 @@ export function encodeEvent(
     case 'gap':
       return `${id}event: gap\ndata: ${JSON.stringify(serializeGap(event.gap))}\n\n`;
   }
+}
+
+/** EventSource shows no response headers, so this warning is also an event. */
+export function encodeRestoredEvent(
+  progress: Progress,
+  origin: EventOrigin,
+  { message }: Warning,
+): EventBytes {
+  const data = JSON.stringify({ next: progress.covered + 1, message });
+  return [Buffer.from(`${idLine(progress, origin)}event: restored\ndata: ${data}\n\n`)];
 }
 
 export function encodeErrorEvent(
@@ -52,35 +64,37 @@ export function encodeDone(
 }
 
 export interface EventPosition extends Progress {
-  /** Keeps a resume from continuing in a recreated stream. Absent in ids issued by version 0.1. */
-  readonly streamId?: string;
+  /** Lets a resume notice that the stream was recreated or restored. Absent in ids issued by version 0.1. */
+  readonly source?: Source;
   /** Lets a resume notice that its consumer was rewound (SPEC C9). */
   readonly generation?: number;
 }
 
 function idLine(
   { covered, count, bytes }: Progress,
-  { streamId, generation }: EventOrigin,
+  { sourceId, generation }: EventOrigin,
 ): string {
   const suffix = generation === undefined ? '' : `,${generation}`;
-  return `id: ${covered},${count},${bytes},${streamId}${suffix}\n`;
+  return `id: ${covered},${count},${bytes},${sourceId}${suffix}\n`;
 }
 
 /** Undefined for a malformed id. */
 export function parseEventId(text: string): EventPosition | undefined {
   const match =
-    /^(-1|[0-9]{1,16}),([0-9]{1,16}),([0-9]{1,16})(?:,([0-9a-f]{32})(?:,(-?[0-9]{1,16}))?)?$/.exec(
+    /^(-1|[0-9]{1,16}),([0-9]{1,16}),([0-9]{1,16})(?:,([\w-]+)(?:,(-?[0-9]{1,16}))?)?$/.exec(
       text.trim(),
     );
   if (match === null) return undefined;
   const [covered = 0, count = 0, bytes = 0] = match.slice(1).map(Number);
   const isExact = [covered, count, bytes].every(Number.isSafeInteger);
+  const source = match[4] === undefined ? undefined : parseEventSourceId(match[4]);
+  if (match[4] !== undefined && source === undefined) return undefined;
   return isExact && covered < Number.MAX_SAFE_INTEGER
     ? {
         covered,
         count,
         bytes,
-        ...(match[4] && { streamId: match[4] }),
+        ...(source && { source }),
         ...(match[5] && { generation: Number(match[5]) }),
       }
     : undefined;

@@ -1,5 +1,6 @@
 /** Live reads: server-sent events, and lines with `follow=true` (SPEC LR3). */
 
+import { eventSourceIdOf } from '../../core/log/source-id.ts';
 import { unauthenticated } from '../../services/access/authorize.ts';
 import {
   type FollowEvent,
@@ -8,17 +9,20 @@ import {
   followStream,
 } from '../../services/read/follow-stream.ts';
 import { invalid } from '../../services/shared/log-error.ts';
-import { loadStream } from '../../services/streams/load-stream.ts';
+import { rollbackWarning } from '../../services/streams/missed-restore.ts';
 import type { LinkedAbort } from '../../wire/linked-abort.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import { describeProblem, logFields } from '../shared/problem.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import type { PlainResponse, WriteEvent } from '../shared/response.ts';
+import type { Warning } from '../shared/warnings.ts';
 import {
+  type EventOrigin,
   type EventPosition,
   encodeDone,
   encodeErrorEvent,
   encodeEvent,
+  encodeRestoredEvent,
   parseEventId,
 } from './event-stream.ts';
 import { type BodyEncoding, bodyEncoding } from './message-json.ts';
@@ -38,19 +42,17 @@ export async function followResponse(
   { start, format, parameters }: FollowResponseOptions,
 ): Promise<PlainResponse> {
   const resume = format === 'sse' ? resumption(request) : undefined;
-  if (resume?.streamId && start.ifStreamId !== undefined && resume.streamId !== start.ifStreamId) {
-    // At most one of them names the current stream, and both must.
-    await loadStream(request.components, start.stream, start.ifStreamId);
-  }
   const following = await followStream(request.components, {
     ...start,
     ...untilBound(parameters.until),
     ...(parameters.limit !== undefined && { limit: parameters.limit }),
     ...(parameters.max_bytes !== undefined && { bytesMax: parameters.max_bytes }),
-    ...(resume && { resume }),
-    ...(resume?.streamId && { ifStreamId: resume.streamId }),
+    // The source in a header belongs to `from`, which the event's id replaces.
+    ...(resume && { resume, source: resume.source }),
   });
   const used = resume ? { ...parameters, from: following.metadata.resolved.from } : parameters;
+  const restored = rollbackWarning(start.stream, 'from', following.metadata.rollback);
+  request.warnings.addAll([restored]);
   checkRead(request.warnings, used, following.metadata);
   const encoding = bodyEncoding(parameters.body);
   return {
@@ -60,7 +62,7 @@ export async function followResponse(
       closing: request.closing,
       async run(signal, write) {
         await request.turns.live.take();
-        const output = { following, encoding, signal, write };
+        const output = { following, encoding, restored, signal, write };
         await (format === 'sse'
           ? writeEvents(request, output)
           : writeLines(request, output, format));
@@ -80,35 +82,41 @@ function resumption({ raw }: RouteRequest): EventPosition | undefined {
 interface LiveOutput {
   readonly following: Following;
   readonly encoding: BodyEncoding;
+  readonly restored: Warning | undefined;
   readonly signal: AbortSignal;
   readonly write: WriteEvent;
 }
 
 async function writeEvents(
   request: RouteRequest,
-  { following, encoding, signal, write }: LiveOutput,
+  { following, encoding, restored, signal, write }: LiveOutput,
 ): Promise<void> {
   const { metadata } = following;
+  const origin: EventOrigin = {
+    sourceId: eventSourceIdOf(metadata),
+    generation: metadata.generation,
+  };
   let progress = following.start;
   let isComplete = false;
   const lifetime = followLifetime(request, signal);
   try {
+    if (restored) await write(encodeRestoredEvent(progress, origin, restored));
     await following.run(lifetime.signal, (event) => {
       progress = event.progress;
       if (event.kind === 'advance') return undefined;
       if (event.kind === 'batch') request.metrics.read('sse', event.chunks);
-      return paced(request, event, write(encodeEvent(event, metadata, encoding)));
+      return paced(request, event, write(encodeEvent(event, origin, encoding)));
     });
     if (lifetime.denial !== undefined) throw unauthenticated(lifetime.denial);
     isComplete = !lifetime.signal.aborted;
   } catch (error) {
-    await write(encodeErrorEvent(progress, metadata, reportedProblem(error, request)));
+    await write(encodeErrorEvent(progress, origin, reportedProblem(error, request)));
   } finally {
     lifetime.end();
   }
   // No end marker on shutdown or loss of access, so that clients reconnect.
   if (!signal.aborted && lifetime.denial === undefined)
-    await write(encodeDone(progress, metadata, isComplete));
+    await write(encodeDone(progress, origin, isComplete));
 }
 
 /** A follower with a backlog takes turns with other requests. At the tail, the waker paces it. */

@@ -4,6 +4,7 @@ import { remainingMs } from '../../core/access/permission.ts';
 import type { MessageFilter } from '../../core/filter/filter.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { restoreTag } from '../../core/log/restores.ts';
+import { sourceIdOf } from '../../core/log/source-id.ts';
 import type { StoredBlock } from '../../ports/log-store.ts';
 import type { MessagePage, PageMetadata } from '../../services/read/read-messages.ts';
 import { VERSION } from '../../version.ts';
@@ -137,6 +138,7 @@ function metadataFields(page: MessagePage, { waited, etag, warnings }: PageRespo
     ...(etag === undefined && { first: page.first, tail: page.tail, up_to_date: page.upToDate }),
     resolved: page.resolved,
     stream_id: page.streamId,
+    ...(etag === undefined && { source_id: sourceIdOf(page) }),
     generation: page.generation,
     ...(page.gap && { gap: serializeGap(page.gap) }),
     ...(page.clamped && { clamped: true }),
@@ -158,9 +160,10 @@ export function metadataHeaders(
   const warnings = format === 'json' ? undefined : request.warnings.fields?.warnings;
   return responseHeaders(request, {
     'content-type': FORMAT_TYPES[format],
-    vary: 'Accept, Accept-Encoding, Authorization',
+    vary: 'Accept, Accept-Encoding, Authorization, Varve-Source-Id',
     'varve-next': String(metadata.next),
     'varve-stream-id': metadata.streamId,
+    'varve-source-id': sourceIdOf(metadata),
     'varve-resolved': asciiJson(metadata.resolved),
     ...(etag === undefined
       ? mutableHeaders(metadata)

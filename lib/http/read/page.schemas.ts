@@ -5,7 +5,7 @@ import { essence } from '../body/read-body.ts';
 import type { DescribedResponse, Schema } from '../openapi/operation.ts';
 import { cloudEvent } from '../schemas/cloud-event.ts';
 import { lazy } from '../schemas/lazy.ts';
-import { offsetValue, streamIdValue } from '../schemas/log-values.ts';
+import { offsetValue, sourceIdValue, streamIdValue } from '../schemas/log-values.ts';
 import { message } from '../schemas/message.ts';
 import { warningList } from '../shared/warnings.ts';
 import type { ReadFormat } from './read-format.ts';
@@ -60,6 +60,7 @@ export const messagePage = lazy(() =>
       messages: z.array(message()),
       next: offsetValue('Pass this as `from` to continue.'),
       ...startFields(),
+      source_id: sourceIdValue().optional(),
       first: offsetValue('The first retained offset.').optional(),
       tail: offsetValue('The offset of the next message to be published.').optional(),
       up_to_date: z.boolean().optional().describe('Whether the page reaches the tail.'),
@@ -89,7 +90,7 @@ const events = lazy(() =>
   z
     .unknown()
     .describe(
-      'Server-sent events, each with an id. `batch` has `messages`, `next` and `tail`. `ping` has `next` and `tail`, and is sent on reaching the tail, then every 15 s, and every second while a filter skips messages. `gap` has a `Gap` and `error` a `Problem`. The final event has the data `[DONE]`.',
+      'Server-sent events, each with an id. `batch` has `messages`, `next` and `tail`. `ping` has `next` and `tail`, and is sent on reaching the tail, then every 15 s, and every second while a filter skips messages. `gap` has a `Gap` and `error` a `Problem`. `restored` has `next` and a `message`, and comes first if the position was taken back to a restore point. The final event has the data `[DONE]`.',
     ),
 );
 
@@ -117,6 +118,7 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
     headers: [
       'Varve-Next',
       'Varve-Stream-Id',
+      'Varve-Source-Id',
       'Varve-Resolved',
       'Varve-First?',
       'Varve-Tail?',
@@ -139,6 +141,7 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
     headers: [
       'Varve-Next',
       'Varve-Stream-Id',
+      'Varve-Source-Id',
       'Varve-Resolved',
       'Varve-Up-To-Date?',
       'Varve-Gap?',

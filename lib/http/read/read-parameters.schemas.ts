@@ -36,7 +36,8 @@ const START = {
     default: 'continue',
   }),
   on_future: z.enum(['clamp', 'error']).optional().meta({
-    description: 'Clamps an offset past the tail, or returns 416 `offset_past_tail`.',
+    description:
+      'Clamps an offset past the tail, or returns 416 `offset_past_tail`. With `error`, an offset that a restore would take back gets 409 `stream_restored`.',
     default: 'clamp',
   }),
   if_stream_id: z

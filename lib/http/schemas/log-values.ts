@@ -9,6 +9,14 @@ export function timeValue(description: string) {
   return z.int().describe(`${description}, in ms since 1970 UTC`);
 }
 
+export function sourceIdValue(): z.ZodString {
+  return z
+    .string()
+    .describe(
+      'An opaque value for what the offsets belong to. It differs for each stream or partition, and changes when that is recreated or restored.',
+    );
+}
+
 export function streamIdValue(description: string) {
   return z
     .string()

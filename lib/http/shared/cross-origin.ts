@@ -23,6 +23,7 @@ const EXPOSED = [
   'Varve-Generation',
   'Varve-Next',
   'Varve-Resolved',
+  'Varve-Source-Id',
   'Varve-Stream-Id',
   'Varve-Tail',
   'Varve-Up-To-Date',

@@ -1,6 +1,7 @@
 /** Stores, shows, lists and removes the offsets of consumers on a stream (SPEC C1-C8). */
 
 import {
+  generationAfterRestore,
   type OffsetChange,
   type OffsetOutcome,
   readerGeneration,
@@ -8,6 +9,7 @@ import {
 } from '../../core/consumers/stored-offset.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { type ConsumerName, isNeverStored, offset, type StreamName } from '../../core/log/ids.ts';
+import type { Source } from '../../core/log/source-id.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { StoredConsumer } from '../../ports/consumers.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
@@ -16,6 +18,7 @@ import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
 import { LogError, streamNotFound } from '../shared/log-error.ts';
 import { loadStream } from '../streams/load-stream.ts';
+import { missedPoint, type Rollback, rollbackOf } from '../streams/missed-restore.ts';
 
 export interface ConsumerDescription extends StoredConsumer {
   readonly lag: ConsumerLag;
@@ -26,6 +29,7 @@ export interface ConsumerDescription extends StoredConsumer {
 export interface SavedConsumer extends ConsumerDescription {
   /** The offset moved back, but a running reader may overwrite it. */
   readonly isUnprotectedRewind: boolean;
+  readonly rollback: Rollback | undefined;
 }
 
 /** The retained messages that a consumer has not read. */
@@ -42,6 +46,8 @@ export interface SaveOffsetRequest {
   /** The first unread offset. */
   readonly next: number;
   readonly generation?: number | undefined;
+  /** The history that `next` belongs to, if the client stated it (SPEC C12). */
+  readonly source?: Source | undefined;
   /** The field and value that the client sent, for error messages. */
   readonly input: { readonly field: string; readonly value: number };
 }
@@ -61,6 +67,7 @@ export async function saveOffset(
     lag: lagOf(state, stored),
     generation: await visibleGeneration(components, stored),
     isUnprotectedRewind: outcome.isRewind === true && stored.hasUnfencedReader,
+    rollback: rollbackOf(request.next, missedPoint(state, request)),
   };
 }
 
@@ -76,17 +83,36 @@ export async function visibleGeneration(
 
 /** The outcome has the offset that is stored afterwards. */
 export async function storeOffset(
-  { consumers, clock, metrics }: Components,
-  { streamId }: StreamState,
-  { stream, name, kind, next, generation, input }: SaveOffsetRequest,
+  components: Components,
+  state: StreamState,
+  request: SaveOffsetRequest,
 ): Promise<Exclude<OffsetOutcome, { kind: 'beyond' }>> {
+  const { consumers, clock, metrics } = components;
+  const { stream, name, kind, input } = request;
   if (isNeverStored(name)) throw neverStored(name);
+  const { next, generation } = await cappedAtRestore(components, state, request);
   const change = { kind, next: offset(next), nowMs: clock.nowMs(), generation };
-  const outcome = await consumers.save(streamId, name, change);
+  const outcome = await consumers.save(state.streamId, name, change);
   if (outcome === undefined) throw streamNotFound(stream);
   if (outcome.kind === 'beyond') throw beyond(input, outcome.next);
   if (outcome.kind === 'stored') metrics.storedOffsets.add(1);
   return outcome;
+}
+
+/** A commit from before a restore stores at most the restore point (SPEC C12). */
+async function cappedAtRestore(
+  components: Components,
+  state: StreamState,
+  request: SaveOffsetRequest,
+): Promise<Pick<SaveOffsetRequest, 'next' | 'generation'>> {
+  const point = missedPoint(state, request);
+  if (point === undefined) return request;
+  const stored = await loadOffset(components, state, request.name);
+  const restoredMs = state.restores?.at(-1)?.at ?? 0;
+  return {
+    next: Math.min(request.next, point),
+    generation: generationAfterRestore(request.generation, stored, { point, restoredMs }),
+  };
 }
 
 export async function loadOffset(

@@ -16,6 +16,7 @@ import { withDrop } from '../../core/groups/plan-drops.ts';
 import { planReview } from '../../core/groups/plan-lanes.ts';
 import { PARKED_PAGE, ROWS_PER_CLAIM_MAX } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
+import { sourceIdOf } from '../../core/log/source-id.ts';
 import {
   depthOf,
   isUseUnrecorded,
@@ -49,6 +50,7 @@ export interface GetRequest extends Bounds {
 export interface GetResult extends Pick<DeliveredMessages, 'chunks' | 'again'> {
   /** The depth after the request. */
   readonly depth: number;
+  readonly sourceId: string;
 }
 
 export async function getFromQueue(
@@ -90,6 +92,7 @@ export async function getFromQueue(
       chunks: withDeliveryCounts(view.settings, { ...found, again }),
       again,
       depth: depthOf(view) - countOf(runs),
+      sourceId: sourceIdOf(loaded.stream),
     };
   });
 }

@@ -80,6 +80,8 @@ export async function followStream(
     ...(start.generation !== undefined && { generation: start.generation }),
     ...(start.gap && { gap: start.gap }),
     ...(start.clamped && { clamped: true }),
+    ...(start.rollback && { rollback: start.rollback }),
+    ...(state.restores && { restores: state.restores }),
     timeOutside: start.timeOutside,
     first: state.first,
     tail: state.next,
@@ -117,23 +119,23 @@ async function startOrResume(
 ): Promise<StartedReader> {
   const { consumer, resume, ...rest } = request;
   if (resume === undefined) return await startReader(components, loaded, request);
+  const from = resume.covered + 1;
+  const resumed = {
+    ...rest,
+    position: { kind: 'offset', offset: from },
+    from: String(from),
+  } as const;
   const { generation } = resume;
   if (consumer !== undefined && generation !== undefined) {
     const { name, otherwise } = consumer;
     const stored = await loadOffset(components, loaded, name);
     if (stored !== undefined && isRewound(stored, generation))
       return await startReader(components, loaded, {
-        ...rest,
+        ...resumed,
         consumer: { name, otherwise, track: true },
       });
   }
-  const from = resume.covered + 1;
-  const position = { kind: 'offset', offset: from } as const;
-  const { state, start } = await startReader(components, loaded, {
-    ...rest,
-    position,
-    from: String(from),
-  });
+  const { state, start } = await startReader(components, loaded, resumed);
   return { state, start: { ...start, generation } };
 }
 

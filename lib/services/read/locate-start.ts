@@ -13,6 +13,7 @@ import { classifyTime } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { Components } from '../components.ts';
 import { LogError } from '../shared/log-error.ts';
+import type { Rollback } from '../streams/missed-restore.ts';
 
 export interface StartRequest {
   readonly position: Position;
@@ -26,6 +27,8 @@ export interface LocatedStart extends Start {
   readonly resolved: { readonly from: string; readonly offset: Offset; readonly why: string };
   /** The consumer's generation, if the read asked for its stored offset (SPEC C8). */
   readonly generation?: number | undefined;
+  /** Set if the position or the commit was taken back to a restore point. */
+  readonly rollback?: Rollback | undefined;
 }
 
 export async function locateStart(

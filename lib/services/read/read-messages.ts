@@ -1,7 +1,7 @@
 /** Reads a page of messages, optionally with long polling (SPEC O1-O17, LR1, LR2, LR4). */
 import { type Offset, offset, type StreamId } from '../../core/log/ids.ts';
 import type { Gap } from '../../core/log/position.ts';
-import type { Restore } from '../../core/log/restores.ts';
+import type { Restorable } from '../../core/log/restores.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { StoredBlock, StoredChunk } from '../../ports/log-store.ts';
 import type { Watch } from '../../ports/waker.ts';
@@ -31,12 +31,13 @@ export interface ReadRequest extends ReaderRequest {
 }
 
 /** Metadata included in every read response, in any format (SPEC O15). */
-export interface PageMetadata {
+export interface PageMetadata extends Restorable {
   readonly streamId: StreamId;
   readonly resolved: LocatedStart['resolved'];
   readonly generation?: number;
   readonly gap?: Gap;
   readonly clamped?: true;
+  readonly rollback?: LocatedStart['rollback'];
   readonly timeOutside?: LocatedStart['timeOutside'];
   readonly first: Offset;
   readonly tail: Offset;
@@ -51,7 +52,6 @@ export interface MessagePage extends PageMetadata {
   readonly ended: ReadPage['ended'];
   /** Retained messages below this offset are in sealed segments. */
   readonly sealedEnd: number;
-  readonly restores?: readonly Restore[];
 }
 
 export async function readMessages(
@@ -185,6 +185,7 @@ function messagePage(page: Omit<ReadPage, 'count' | 'bytes'>, start: LocatedStar
     ...(start.generation !== undefined && { generation: start.generation }),
     ...(gap && { gap }),
     ...(start.clamped && { clamped: true }),
+    ...(start.rollback && { rollback: start.rollback }),
     timeOutside: start.timeOutside,
     first: state.first,
     tail: state.next,

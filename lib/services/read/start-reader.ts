@@ -5,6 +5,7 @@
 import type { StoredOffset } from '../../core/consumers/stored-offset.ts';
 import type { ConsumerName, StreamName } from '../../core/log/ids.ts';
 import type { Position } from '../../core/log/position.ts';
+import type { Source } from '../../core/log/source-id.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
@@ -16,11 +17,14 @@ import {
 } from '../consumers/stored-offsets.ts';
 import { LogError } from '../shared/log-error.ts';
 import { loadStream } from '../streams/load-stream.ts';
+import { missedPoint, rollbackOf, streamRestored } from '../streams/missed-restore.ts';
 import { type LocatedStart, locateStart, type StartRequest } from './locate-start.ts';
 
 export interface ReaderRequest extends StartRequest {
   readonly stream: StreamName;
   readonly consumer?: ReadingConsumer;
+  /** The history that the position and the commit belong to, if the reader stated it. */
+  readonly source?: Source | undefined;
 }
 
 export interface ReadingConsumer {
@@ -41,7 +45,26 @@ export interface StartedReader {
   readonly start: LocatedStart;
 }
 
+/** An offset from before a restore goes back to the restore point (SPEC O23). */
 export async function startReader(
+  components: Components,
+  state: StreamState,
+  request: ReaderRequest,
+): Promise<StartedReader> {
+  const { stream, position, consumer, onFuture } = request;
+  const point = missedPoint(state, request);
+  const moved = rollbackOf(position.kind === 'offset' ? position.offset : undefined, point);
+  const rollback = moved ?? rollbackOf(consumer?.commit, point);
+  if (rollback === undefined) return await startAt(components, state, request);
+  if (onFuture === 'error') throw streamRestored(stream, state, rollback);
+  const started = await startAt(components, state, {
+    ...request,
+    position: moved ? { kind: 'offset', offset: moved.point } : position,
+  });
+  return { ...started, start: { ...started.start, rollback } };
+}
+
+async function startAt(
   components: Components,
   state: StreamState,
   request: ReaderRequest,
@@ -121,7 +144,7 @@ async function locateStored(
 async function commit(
   components: Components,
   state: StreamState,
-  { stream, consumer: { name, commit: next = 0, generation } }: ConsumerRequest,
+  { stream, source, consumer: { name, commit: next = 0, generation } }: ConsumerRequest,
 ): ReturnType<typeof storeOffset> {
   const input = { field: 'commit', value: next };
   return await storeOffset(components, state, {
@@ -130,6 +153,7 @@ async function commit(
     kind: 'advance',
     next,
     generation,
+    source,
     input,
   });
 }

@@ -14,10 +14,17 @@ export async function loadStream(
   if (state === undefined) throw streamNotFound(stream);
   if (state.settings.queue) throw wrongKind(stream, 'queue', 'stream_not_found');
   if (ifStreamId === undefined || ifStreamId === state.streamId) return state;
+  throw streamRecreated(stream, ifStreamId, state);
+}
 
-  throw new LogError(
+export function streamRecreated(
+  stream: StreamName,
+  expected: string,
+  { streamId }: StreamState,
+): LogError {
+  return new LogError(
     `stream ${JSON.stringify(stream)} was deleted and recreated; its offsets restart at 0`,
-    { code: 'stream_recreated', details: { expected: ifStreamId, actual: state.streamId } },
+    { code: 'stream_recreated', details: { expected, actual: streamId } },
   );
 }
 

@@ -13,12 +13,13 @@ import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-/** The last build of the oldest supported layout, and releases 0.2.0 to 0.4.0. */
+/** The last build of the oldest supported layout, and releases 0.2.0 to 0.5.0. */
 const BUILDS = [
   { commit: '5953e7a', version: 4 },
   { commit: '0df8ad3d', version: 7 },
   { commit: '1efb4520', version: 8 },
   { commit: '46778c93', version: 9 },
+  { commit: '970bc4ec', version: 10 },
 ].slice(IS_SHORT ? -1 : 0);
 const MINUTE_MS = 60_000;
 /** More than a group's root holds, so that claims go to lanes. */
@@ -226,20 +227,21 @@ function testBeside({ commit, version }) {
       expect(await call(older, 'GET exchanges')).toMatchObject({ items: [] });
     });
 
-  test('U1 F13: stream order, holding and lists wait for the upgrade, and an older list gets a warning', async () => {
-    await call(older, 'PUT streams/accounts');
-    await call(older, `PUT ${LISTED}`, LIST_FILTER);
-    for (const settings of LAYOUT_10_SETTINGS)
-      for (const request of ['PUT streams/accounts/groups/new', `PATCH ${LISTED}`])
-        await expect(call(newer, request, settings)).rejects.toThrow(
-          /400 .*needs table layout 10.*varve upgrade/,
-        );
+  if (version < 10)
+    test('U1 F13: stream order, holding and lists wait for the upgrade, and an older list gets a warning', async () => {
+      await call(older, 'PUT streams/accounts');
+      await call(older, `PUT ${LISTED}`, LIST_FILTER);
+      for (const settings of LAYOUT_10_SETTINGS)
+        for (const request of ['PUT streams/accounts/groups/new', `PATCH ${LISTED}`])
+          await expect(call(newer, request, settings)).rejects.toThrow(
+            /400 .*needs table layout 10.*varve upgrade/,
+          );
 
-    expect(await call(newer, `PATCH ${LISTED}`, { max_attempts: 9 })).toMatchObject({
-      warnings: [{ code: 'filter_needs_upgrade' }],
+      expect(await call(newer, `PATCH ${LISTED}`, { max_attempts: 9 })).toMatchObject({
+        warnings: [{ code: 'filter_needs_upgrade' }],
+      });
+      expect(await call(older, `GET ${LISTED}`)).toMatchObject({ settings: LIST_FILTER });
     });
-    expect(await call(older, `GET ${LISTED}`)).toMatchObject({ settings: LIST_FILTER });
-  });
 
   test('U1: the layout decides on a feature, and a counted drop leaves the group usable', async () => {
     if (lacksFeature)
@@ -287,10 +289,11 @@ function testBeside({ commit, version }) {
     await call(older, 'PUT streams/restored/groups/g', LONG_LEASE);
     await Promise.all([older.end('SIGTERM'), newer.end('SIGTERM')]);
     const flags = ['--store', 'aws', '--bucket', store.bucket];
-    expect(await command('lib/audit.ts', ...flags, '--repair')).toEqual({
-      code: 1,
-      output: expect.stringContaining('cannot verify the last publishes'),
-    });
+    expect(await command('lib/audit.ts', ...flags, '--repair')).toMatchObject(
+      version < 10
+        ? { code: 1, output: expect.stringContaining('cannot verify the last publishes') }
+        : { code: 0 },
+    );
     await command('lib/audit.ts', ...flags, '--skip-damaged');
     [older, newer] = await Promise.all([start(folder.path), start(ROOT)]);
 
@@ -298,6 +301,26 @@ function testBeside({ commit, version }) {
     await finish([older, newer]);
     expect(older.errors() + newer.errors()).not.toContain('"level":"error"');
   });
+
+  if (version >= 10)
+    test('U1 O23: after a repair, each build resumes the readers of the other', async () => {
+      const url = (server) => `${server.url}/v1/streams/restored/messages?as=sse&from=-2&limit=1`;
+      for (const [one, other] of [
+        [older, newer],
+        [newer, older],
+      ]) {
+        const [, id] = /^id: (.+)$/m.exec(await (await fetch(url(one))).text());
+        const resumed = await fetch(url(other), { headers: { 'last-event-id': id } });
+        expect(resumed.status).toBe(200);
+        expect(await resumed.text()).not.toContain('event: restored');
+      }
+      const read = async (server, sourceId) => {
+        const stream = connect({ url: server.url }).stream('restored');
+        return (await Array.fromAsync(stream.read({ from: MEMBERS, sourceId })))[0];
+      };
+      const { sourceId } = await read(newer);
+      expect(await read(older, sourceId)).toMatchObject({ offset: MEMBERS, sourceId: undefined });
+    });
 
   // A build of the current layout has no upgrade to go through.
   if (version === LAYOUT_VERSION) return;
@@ -312,12 +335,15 @@ function testBeside({ commit, version }) {
     await expect(call(older, 'GET streams/upgrade')).rejects.toThrow('503');
     expect(await layout()).toMatchObject({ version: LAYOUT_VERSION, writable: version });
     if (lacksFeature) await expect(useFeature()).rejects.toThrow('available_at');
-    await expect(call(newer, `PUT ${LISTED}-2`, LIST_FILTER)).rejects.toThrow('available_at');
+    if (version < 10)
+      await expect(call(newer, `PUT ${LISTED}-2`, LIST_FILTER)).rejects.toThrow('available_at');
     await finish([newer]);
 
     await passTime(5 * MINUTE_MS);
     expect(await useFeature()).toMatchObject({ settings: { retain_retries: true } });
     expect(await layout()).toMatchObject({ writable: LAYOUT_VERSION, writable_at: null });
+    await call(newer, 'PUT streams/accounts');
+    if (version >= 10) await call(newer, `PUT ${LISTED}`, LIST_FILTER);
     expect(await call(newer, `GET ${LISTED}`)).not.toHaveProperty('warnings');
     for (const settings of LAYOUT_10_SETTINGS)
       expect(await call(newer, `PATCH ${LISTED}`, settings)).toMatchObject({ settings });

@@ -45,6 +45,7 @@ export function callOf(target: Partial<PushTarget> & { url?: string }, sent: Sen
     },
     stream: 'orders',
     group: 'billing',
+    sourceId: 'source-1',
     ordering: 'none',
     idPrefix: 'g-0-',
     chunks: [chunk as never],
