@@ -48,7 +48,7 @@ export async function play(scenario) {
         retryAfterMs: retryAfter && retryAfter * 1_000,
       };
     const failures = failed.map((message) => ({ offset: offsets[sent.indexOf(message)] }));
-    return { kind: 'done', failures, keepsOrder: true };
+    return { kind: 'done', failures, ...(pushed.ordering === 'stream' && { keepsOrder: true }) };
   }
 
   async function script() {

@@ -124,6 +124,76 @@ describe.each(STORES)('%s', (store) => {
 
   const KEPT = { ...DONE, keepsOrder: true };
 
+  test.for([
+    [GROUP, {}],
+    [GROUP, { ordering: 'key', on_failure: 'hold' }],
+    [GROUP, { mode: 'single_active' }],
+    [GROUP, { fairness: 'key' }],
+    [QUEUE, {}],
+    [QUEUE, { single_active_consumer: true }],
+    [QUEUE, { max_priority: 3 }],
+  ])(
+    'PU8: a handler of %s with %j that stops at a failure loses nothing',
+    async ([path, settings]) => {
+      const push = await source(path, settings);
+      const texts = 'a0 b0 c0 a1 b1 c1 a2 b2 c2 a3 b3 c3';
+      const handled: string[] = [];
+      push.handler = (call) => {
+        const failed = call.texts.findIndex((text, at) => text === 'b1' && call.attempts[at] === 1);
+        const started = failed < 0 ? call.texts : call.texts.slice(0, failed);
+        handled.push(...started.map((text, at) => `${text}/${call.attempts[at]}`));
+        return { ...failing(call, failed < 0 ? [] : ['b1']), keepsOrder: true };
+      };
+      await push.publish(path, ...keyed(texts));
+
+      await push.start({ batch_size: 12 }, 7_000);
+
+      expect(push.calls[0].texts).toHaveLength(12);
+      const expected = texts.split(' ').map((text) => `${text}/${text === 'b1' ? 2 : 1}`);
+      // A stable sort by key keeps the order within each.
+      const byKey = (all: string[]) => all.toSorted((a, b) => a[0].localeCompare(b[0]));
+      expect(handled.toSorted()).toEqual(expected.toSorted());
+      if (settings.ordering) expect(byKey(handled)).toEqual(byKey(expected));
+    },
+  );
+
+  test.each([
+    ['returns the later unlisted messages', { keepsOrder: true }, ['1a 1b 1c 1d 1e', '1c 1e']],
+    ['acknowledges them without keepsOrder', {}, ['1a 1b 1c 1d 1e']],
+  ])('PU8: the earliest of several failures %s', async (_, declared, texts) => {
+    const push = await source(GROUP, {});
+    const failures = [3, 1].map((offset) => ({ offset, terminal: true }));
+    push.handler = () => (push.calls.length === 1 ? { ...DONE, failures, ...declared } : DONE);
+    await push.publish(GROUP, ...ranked('1a 1b 1c 1d 1e'));
+
+    await push.start({});
+
+    expect(push.texts()).toEqual(texts);
+    expect(await push.request(`GET ${GROUP}`)).toMatchObject({ dead: 2, lag: { messages: 0 } });
+  });
+
+  test('PU8: later means later in the call, whatever the offsets', async () => {
+    const push = await source(QUEUE, { max_priority: 3 });
+    push.handler = (call) => ({ ...failing(call, ['2b'], { terminal: true }), keepsOrder: true });
+    await push.publish(QUEUE, ...ranked('1a 2b 3c'));
+
+    await push.start({});
+
+    expect(push.texts()).toEqual(['3c 2b 1a', '1a']);
+  });
+
+  test('PU9: a single-active queue without a backoff has the waits of any other', async () => {
+    const push = await source(QUEUE, { single_active_consumer: true });
+    push.handler = () => (push.calls.length <= 3 ? FAILED : DONE);
+    await push.publish(QUEUE, 'a', 'b');
+
+    await push.start({ batch_size: 1 }, 0);
+    await push.pass(37_000, 250);
+
+    expect(push.texts()).toEqual(['a', 'a', 'a', 'a', 'b']);
+    expect(push.calls.map(({ atMs }) => Math.floor(atMs / 5_000) * 5)).toEqual([0, 5, 15, 35, 35]);
+  });
+
   test.each([
     ['does not declare', DONE, ['a', 'b', 'c', 'd', 'e']],
     ['declares', KEPT, ['a', 'b c d', 'e']],

@@ -296,3 +296,41 @@ test.for([
 ])('PU22: whether %s declares that the target keeps stream order', ([text, expected]) => {
   expect(reportedResult(text, { ordering: 'stream', idPrefix: 'g-0-' }).keepsOrder).toBe(expected);
 });
+
+function callOfThree(ordering: string) {
+  return { ordering, idPrefix: 'g-0-', chunks: [{ base: 0, count: 3 }] };
+}
+
+const STOPPED = { batchItemFailures: [{ itemIdentifier: 'g-0-1' }], keepsOrder: true };
+
+test.for([
+  ['key', STOPPED, true],
+  ['none', STOPPED, true],
+  ['none', { ...STOPPED, keepsOrder: false }, undefined],
+  ['none', { statusCode: 200, body: JSON.stringify(STOPPED) }, true],
+  ['none', { result: STOPPED }, true],
+  ['none', { ...STOPPED, keepsOrder: undefined, echo: { keepsOrder: true } }, undefined],
+  ['stream', { result: STOPPED }, undefined],
+] as const)(
+  'PU8: whether under ordering %s, %j stops at its failure',
+  ([ordering, response, expected]) => {
+    const result = reportedResult(JSON.stringify(response), callOfThree(ordering));
+
+    expect([result.failures, result.keepsOrder]).toEqual([[{ offset: 1 }], expected]);
+  },
+);
+
+test.for([
+  ['none', true, 0, 'failed'],
+  ['stream', true, 0, 'failed'],
+  ['none', true, 1, 'done'],
+  ['none', false, 0, 'done'],
+] as const)(
+  'PU8: under ordering %s with keepsOrder %s, a response whose only entry is the unstarted offset %i is %s',
+  ([ordering, keepsOrder, offset, kind]) => {
+    const batchItemFailures = [{ itemIdentifier: `g-0-${offset}`, unstarted: true }];
+    const text = JSON.stringify({ batchItemFailures, keepsOrder });
+
+    expect(reportedResult(text, callOfThree(ordering)).kind).toBe(kind);
+  },
+);

@@ -1,7 +1,7 @@
 /** What a target must see when one claim feeds many calls (SPEC PU7, PU10, Q3). */
 import type { PushCall } from '../../../lib/ports/push-caller.ts';
 import { demand } from '../oracle/violation.ts';
-import type { EndedCall, PushStage } from './push-stage.ts';
+import { type EndedCall, type PushStage, processedIn } from './push-stage.ts';
 
 /** Every publish has these keys, so a message's key follows from its offset. */
 export const KEYS: readonly number[] = [0, 1, 0, 2, 3, 1, 4, 0];
@@ -21,10 +21,7 @@ function hasFailed({ offsets, result }: EndedCall, at: number): boolean {
 
 /** A message follows the earlier ones of its key: in the same call, or after a call that succeeded has ended. */
 export function checkKeyOrder({ ended }: PushStage, offsets: readonly number[]): void {
-  const isDone = (at: number) =>
-    ended.some(
-      (call) => call.result.kind === 'done' && call.offsets.includes(at) && !hasFailed(call, at),
-    );
+  const isDone = (at: number) => ended.some((call) => processedIn(call).includes(at));
   for (const [index, at] of offsets.entries())
     for (let earlier = 0; earlier < at; earlier++)
       demand(

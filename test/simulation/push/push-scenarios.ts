@@ -132,7 +132,7 @@ function anyResult(stage: PushStage, offsets: readonly number[]): CallResult {
   const { chance } = stage;
   const failures = offsets.filter(() => chance.percent(30)).map((offset) => ({ offset }));
   const results: readonly CallResult[] = [
-    { kind: 'done', failures },
+    { kind: 'done', failures, ...(failures.length === 1 && { keepsOrder: true }) },
     { kind: 'failed', code: 'http_500' },
     { kind: 'unavailable', code: 'http_503', retryAfterMs: chance.below(8_000) },
     chance.percent(20) ? { kind: 'gone' } : DONE,

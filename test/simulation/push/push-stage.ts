@@ -55,6 +55,14 @@ export interface EndedCall {
   readonly result: CallResult;
 }
 
+/** A handler that keeps the order stops at its first failure. */
+export function processedIn({ offsets, result }: EndedCall): readonly number[] {
+  if (result.kind !== 'done') return [];
+  const isListed = (at: number): boolean => result.failures.some(({ offset }) => offset === at);
+  const end = result.keepsOrder ? offsets.findIndex(isListed) : -1;
+  return end < 0 ? offsets.filter((at) => !isListed(at)) : offsets.slice(0, end);
+}
+
 export class PushStage extends Cluster<Instance> {
   readonly oracle = { check: () => this.#check() };
   /** The messages that a handler has processed, as `<group id> <offset>`. */
@@ -212,10 +220,8 @@ export class PushStage extends Cluster<Instance> {
     );
     demand(!isLast || offsets.length === 1, 'RETRIED_IN_A_BATCH', () => `${offsets}`);
     const result = this.handler(call, offsets);
-    if (result.kind === 'done')
-      for (const at of offsets)
-        if (!result.failures.some(({ offset }) => offset === at))
-          this.handled.add(`${call.idPrefix.slice(0, 32)} ${at}`);
+    for (const at of processedIn({ offsets, result }))
+      this.handled.add(`${call.idPrefix.slice(0, 32)} ${at}`);
     await clock.wait(this.chance.below(200), signal);
     this.ended.push({ offsets, result });
     return result;
