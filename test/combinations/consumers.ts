@@ -35,6 +35,16 @@ function pushAckDelayMs(settings: Row): number {
   return ['key', 'stream'].includes(settings.ordering) || settings.max_in_flight_per_key ? 20 : 200;
 }
 
+/** How long the target of a single-active queue waits after a failure (SPEC PU9). */
+function holdMs(attempt: number): number {
+  return attempt < 16 ? Math.min(5_000 * 2 ** (attempt - 1), 300_000) : 900_000;
+}
+
+function countToFirstFailure(verdicts: Verdict[]): number {
+  const failed = verdicts.findIndex((verdict) => verdict !== 'ack');
+  return failed < 0 ? verdicts.length : failed + 1;
+}
+
 function receive({ ledger, log }: Context, consumer: string, texts: string[]): string[] {
   const ids = texts.map((text) => text.trim());
   log(`${consumer} delivery`, ids);
@@ -188,10 +198,12 @@ async function consumeByPush(context: Context) {
     timeout: pick(chance, [5_000, 60_000]),
   };
   const reports = { delay: { delayMs: DELAY_MS }, reject: { terminal: true } };
+  // Like a handler for Kinesis, it lists only its first failure (SPEC PU8).
+  const stopsAtFailure = chance.percent(50);
   let failedCalls = 0;
   const beginCall = trackSharedClaims(context);
   const respond = async (call) => {
-    const { texts, offsets } = messagesOf(call);
+    const { texts, offsets, attempts } = messagesOf(call);
     const endCall = beginCall(texts.map((text) => text.trim()));
     const ids = receive(context, 'push', texts);
     const { settings } = ledger;
@@ -200,11 +212,14 @@ async function consumeByPush(context: Context) {
     const staysLeased = [settings, ledger.settings].some((one) => one.single_active_consumer);
     const failsWhole = !context.isHealthy && chance.percent(10) && failedCalls++ < FAILED_CALLS_MAX;
     // Which failures count as attempts is left to the policy of push.
-    const verdicts = failsWhole
+    const judged = failsWhole
       ? ids.map(() => 'return')
       : judge(context, ids, { failures: ['return', 'delay', 'reject'], claimed: settings });
+    const keepsOrder = call.ordering === 'stream' || stopsAtFailure;
+    const started = keepsOrder ? countToFirstFailure(judged) : ids.length;
+    const verdicts = judged.map((verdict, at) => (at < started ? verdict : 'return'));
     for (const [at, verdict] of verdicts.entries().filter(([at]) => endCall(ids[at]))) {
-      const leaseMs = staysLeased && verdict === 'return' ? target.timeout + 10_000 : 0;
+      const leaseMs = staysLeased && verdict === 'return' ? holdMs(Math.max(...attempts)) : 0;
       settle(context, ids[at], { verdict, leaseMs, ackDelayMs: pushAckDelayMs(settings) });
       // The whole target waits, even if the message dies meanwhile.
       ledger.allowPause(leaseMs);
@@ -213,10 +228,12 @@ async function consumeByPush(context: Context) {
       ledger.allowPause(PUSH_RECOVERY_MS);
       return pick(chance, [FAILED, BUSY]);
     }
-    const failures = verdicts.flatMap((verdict, at) =>
-      verdict === 'ack' ? [] : { offset: offsets[at], ...reports[verdict] },
-    );
-    return { kind: 'done', failures, keepsOrder: true };
+    const failures = verdicts
+      .slice(0, started)
+      .flatMap((verdict, at) =>
+        verdict === 'ack' ? [] : { offset: offsets[at], ...reports[verdict] },
+      );
+    return { kind: 'done', failures, ...(keepsOrder && { keepsOrder }) };
   };
   server.endpoints.set(target.url, (call) =>
     respond(call).catch((error) => {
