@@ -43,13 +43,13 @@ export class HeldClaim implements Claim {
   readonly isOrdered: boolean;
   readonly isStreamOrdered: boolean;
   readonly isSingleActive: boolean;
+  readonly leaseMs: number;
   readonly #context: GroupPlace;
   readonly #token: string;
   /** By offset. Messages without an entry are open. */
   readonly #states = new Map<number, State>();
   readonly #lost = new AbortController();
   #isLost = false;
-  readonly #leaseMs: number;
   /** When the lease last began, on the monotonic clock. */
   #leasedMs: number;
   #wasRevoked = false;
@@ -71,7 +71,7 @@ export class HeldClaim implements Claim {
     this.isOrdered = isOrdered;
     this.isStreamOrdered = isStreamOrdered;
     this.isSingleActive = isSingleActive;
-    this.#leaseMs = leaseMs;
+    this.leaseMs = leaseMs;
     this.#leasedMs = this.#nowMs();
   }
 
@@ -82,7 +82,7 @@ export class HeldClaim implements Claim {
 
   /** Whether a whole lease has passed without an extension, as in an outage, which does not abort the signal. */
   get isOverdue(): boolean {
-    return this.#nowMs() - this.#leasedMs >= this.#leaseMs;
+    return this.#nowMs() - this.#leasedMs >= this.leaseMs;
   }
 
   #nowMs(): number {
@@ -91,7 +91,7 @@ export class HeldClaim implements Claim {
 
   #abort(): void {
     // A quarter of the lease allows for latency.
-    this.#wasRevoked ||= this.#nowMs() - this.#leasedMs < this.#leaseMs * 0.75;
+    this.#wasRevoked ||= this.#nowMs() - this.#leasedMs < this.leaseMs * 0.75;
     this.#lost.abort();
   }
 

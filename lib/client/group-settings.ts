@@ -155,6 +155,8 @@ export interface Terms extends Order {
   readonly partitions?: number;
   /** Set for a queue without a backoff. */
   readonly retriesAtOnce?: boolean;
+  /** Also set for a queue whose backoff is 0. */
+  readonly requeuesInPlace?: boolean;
 }
 
 /** The terms with a member's own lease. The server checks its range. */
@@ -165,7 +167,11 @@ export function withLease(terms: Terms, lease: Duration | null | undefined): Ter
   throw invalid('lease', "lease must be milliseconds or a duration such as '90s', '5m' or '1h30m'");
 }
 
-type Effective = { readonly [name: string]: { readonly value: Duration | null } | undefined };
+interface Effective {
+  readonly lease?: { readonly value: Duration | null };
+  readonly backoff?: { readonly value: { readonly base: Duration } | null };
+  readonly max_in_flight_per_key?: { readonly value: number | null };
+}
 
 /** An older server has none of these settings. */
 function queueTerms({ lease, backoff, max_in_flight_per_key: limit }: Effective = {}): Terms {
@@ -174,6 +180,7 @@ function queueTerms({ lease, backoff, max_in_flight_per_key: limit }: Effective 
     leaseMs,
     isOrdered: false,
     retriesAtOnce: !backoff?.value,
+    requeuesInPlace: millisecondsOf(backoff?.value?.base ?? 0) === 0,
     limitsKeys: Boolean(limit?.value),
   };
 }

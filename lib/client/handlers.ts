@@ -1,6 +1,7 @@
 /** Turns the function that `work` takes into a push target: a Lambda handler or a webhook (SPEC LR15, LR16). */
 
 import { lambdaGuard } from './abandoned-work.ts';
+import { BlockedQueue, isRepeatedFailure } from './blocked-queue.ts';
 import { invalid } from './client-error.ts';
 import { HandlerTimeout } from './handler-timeout.ts';
 import { type NodeRequest, type NodeResponse, serveNode } from './node-webhook.ts';
@@ -130,7 +131,19 @@ export class Handlers<Payload = unknown> {
     requireConcurrency(concurrency);
     rejectFailureSetting(onFailure);
     const { retrying, warn = warnOnConsole } = this.#source;
-    const options = { concurrency, onFailure, warn, timer: retrying.timer };
-    return (call, limits) => workOffCall(call, handler, { ...options, ...limits });
+    const blockedQueue = new BlockedQueue(this.#source);
+    const options = { concurrency, warn, timer: retrying.timer };
+    return (call, limits) => {
+      const isSingleActiveQueue = call.isSingleActive && call.group === undefined;
+      return workOffCall(call, handler, {
+        ...options,
+        ...limits,
+        onFailure(error, message) {
+          if (isSingleActiveQueue && isRepeatedFailure(error, message))
+            blockedQueue.reportToTarget(error, message);
+          onFailure?.(error, message);
+        },
+      });
+    };
   }
 }

@@ -3,6 +3,7 @@
  * (SPEC S2). On exit the member acknowledges finished messages, releases the rest and leaves (SPEC S16, S18).
  */
 import { WAIT_SECONDS_MAX } from '../wire/request-limits.ts';
+import { BlockedQueue, isRepeatedFailure } from './blocked-queue.ts';
 import { HeldClaim, isLost } from './claim.ts';
 import { ClaimSize } from './claim-size.ts';
 import { askGroup, type GroupPlace, ignored } from './group-request.ts';
@@ -10,7 +11,6 @@ import { type Duration, parseTerms, type Terms, withLease } from './group-settin
 import { type HandlerTimeouts, type TimeoutOption, timeoutsOf } from './handler-timeout.ts';
 import { keepLease } from './keep-lease.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
-import { rejectionOf } from './nack.ts';
 import { warnOnConsole, warnOnce } from './options.ts';
 import { holdsSuccessors, isSequential } from './order.ts';
 import type { Gap } from './page.ts';
@@ -54,8 +54,8 @@ export interface ClaimOptions extends MemberOptions {
 /** In a batch, acknowledgements wait this long to share a request. */
 const BATCH_ACK_DELAY_MS = 100;
 
-/** From this attempt on, immediate redelivery looks like a loop. */
-const LOOP_ATTEMPTS = 3;
+/** A member reads its settings again when it gets a claim and they are this old. */
+const TERMS_AGE_MS_MAX = 60_000;
 
 /** A stopping member leaves and then waits this long for its last receive to end, once for each entry. */
 const LAST_RECEIVE_WAITS_MS = [100, 400, 2_500];
@@ -82,11 +82,14 @@ export class Member {
   readonly #poller: Poller;
   readonly #deadline: StopDeadline;
   readonly #claimSize: ClaimSize;
+  readonly #blockedQueue: BlockedQueue;
   /** The claims that `work` is handling. */
   readonly #running = new Set<Promise<void>>();
   /** By partition, the handlers of the latest claim under stream order. They can outlive their lease. */
   readonly #lastOfPartition = new Map<number | undefined, Promise<void>>();
   #terms: Terms | undefined;
+  /** When they were last requested, on the monotonic clock. */
+  #termsReadMs = 0;
   #requestCount = 0;
   /** Claims that may still contain a started message. */
   #startedClaims = 0;
@@ -116,6 +119,7 @@ export class Member {
     this.#persistent = { ...this.#context, retrying: { ...retrying, onRetry } };
     this.#options = options;
     this.#poller = new Poller(place.polling);
+    this.#blockedQueue = new BlockedQueue(place);
     this.#claimSize = new ClaimSize(place.retrying.timer);
     // Unique request ids keep another process with the same member name from receiving these claims.
     this.#id = drawName(place.retrying);
@@ -131,8 +135,8 @@ export class Member {
       while (!signal.aborted) {
         const claim = await this.#next(terms);
         if (claim === undefined) continue;
-        const slow = new SlowHandlers(this.#context, terms.leaseMs);
-        const stop = this.#keepLease(claim, terms, () => slow.checkLoop(claim.unsettled));
+        const slow = new SlowHandlers(this.#context, claim.leaseMs);
+        const stop = this.#keepLease(claim, () => slow.checkLoop(claim.unsettled));
         this.#deadline.suspend();
         try {
           yield claim;
@@ -168,9 +172,9 @@ export class Member {
     };
     let isReceiving = false;
 
-    const run = async (claim: HeldClaim, terms: Terms) => {
-      const slow = new SlowHandlers(this.#context, terms.leaseMs);
-      const stopLease = this.#keepLease(claim, terms, () => slow.checkHandlers());
+    const run = async (claim: HeldClaim) => {
+      const slow = new SlowHandlers(this.#context, claim.leaseMs);
+      const stopLease = this.#keepLease(claim, () => slow.checkHandlers());
       stop.claimStarted();
       const partition = claim.messages[0]?.partition;
       const after = this.#lastOfPartition.get(partition);
@@ -195,7 +199,7 @@ export class Member {
         const claim = await this.#next(terms, max ?? this.#claimSize.next(slots.free));
         isReceiving = false;
         if (claim === undefined) continue;
-        const task = run(claim, terms).finally(() => running.delete(task));
+        const task = run(claim).finally(() => running.delete(task));
         running.add(task);
         if (this.#holdsEveryPartition(claim, terms)) await Promise.race(running);
         await slots.whenFree();
@@ -235,9 +239,19 @@ export class Member {
 
   async #loadTerms(): Promise<Terms> {
     const { signal, lease } = this.#options;
+    this.#termsReadMs = this.#nowMs();
     const terms = await askGroup(this.#context, { method: 'GET', signal }, parseTerms);
     this.#terms = withLease(terms, lease);
     return this.#terms;
+  }
+
+  /** Does not delay the claim. After a failure, the known terms serve until the next time. */
+  #refreshTerms(): void {
+    if (this.#nowMs() - this.#termsReadMs >= TERMS_AGE_MS_MAX) this.#loadTerms().catch(ignored);
+  }
+
+  #nowMs(): number {
+    return this.#context.retrying.timer.now?.() ?? 0;
   }
 
   async #handle(
@@ -265,7 +279,7 @@ export class Member {
         signal,
         group,
         onFailure: (error, message) => {
-          this.#warnOfLoop(error, message);
+          this.#warnOfLoop(error, message, isSequential(claim, options.concurrency));
           (options.onFailure ?? failureWarner(this.#context))(error, message);
         },
         onSuccess: (message) => acks.add(message),
@@ -293,9 +307,14 @@ export class Member {
     }
   }
 
-  #warnOfLoop(error: unknown, { attempt }: DeliveredMessage): void {
-    const { delay, terminal } = rejectionOf(error);
-    if (!this.#terms?.retriesAtOnce || attempt < LOOP_ATTEMPTS || delay || terminal) return;
+  #warnOfLoop(error: unknown, message: DeliveredMessage, stopsAtFailure: boolean): void {
+    const { requeuesInPlace, retriesAtOnce } = this.#terms ?? {};
+    if (!isRepeatedFailure(error, message)) return;
+    if (stopsAtFailure && requeuesInPlace) {
+      this.#blockedQueue.reportToWorker(error, message);
+      return;
+    }
+    if (!retriesAtOnce) return;
     const { warn = warnOnConsole, path } = this.#context;
     warnOnce(
       warn,
@@ -303,17 +322,18 @@ export class Member {
     );
   }
 
-  #keepLease(claim: HeldClaim, { leaseMs }: Terms, onBeat: () => void): () => void {
+  #keepLease(claim: HeldClaim, onBeat: () => void): () => void {
+    const { leaseMs } = claim;
     // A retry may return a claim whose lease has nearly expired.
     if (this.#hasRetried) claim.extend(leaseMs).catch(ignored);
     return keepLease(claim, this.#context.retrying.timer, leaseMs, onBeat);
   }
 
-  async #next(terms: Terms, max = this.#options.max): Promise<HeldClaim | undefined> {
+  async #next(initial: Terms, max = this.#options.max): Promise<HeldClaim | undefined> {
     const settle = await this.#processed?.rest();
     const { signal, onGap = (gap) => warnOfGap(this.#context, gap) } = this.#options;
     let received: Received;
-    const known = this.#terms ?? terms;
+    const terms = this.#terms ?? initial;
     this.#hasRetried = false;
     this.#hasFreedPartition = false;
     this.#stop?.receiveStarted();
@@ -325,7 +345,7 @@ export class Member {
         waitSeconds: this.#poller.waitSeconds(waitSeconds(terms)),
         leaseMs: terms.leaseMs,
         settle,
-        keepsOrder: known.isStreamOrdered && this.#options.keepsOrder,
+        keepsOrder: terms.isStreamOrdered && this.#options.keepsOrder,
       });
     } catch (error) {
       if (settle === undefined || !isLost(error)) throw error;
@@ -339,13 +359,14 @@ export class Member {
     if (isIdle && (this.#stop?.foundNothing(() => this.#sleep?.end()) ?? 'sleep') === 'sleep')
       await this.#pause(terms, settle !== undefined);
     if (token === undefined || messages.length === 0) return undefined;
-    const current = await termsOfClaim(received, known, () => this.#loadTerms());
-    this.#terms = { ...current, leaseMs: terms.leaseMs };
-    const claim = new HeldClaim(this.#persistent, { token, messages }, this.#terms);
+    this.#terms = await termsOfClaim(received, this.#terms ?? terms, () => this.#loadTerms());
+    const claimed = { ...this.#terms, leaseMs: terms.leaseMs };
+    const claim = new HeldClaim(this.#persistent, { token, messages }, claimed);
     if (signal.aborted) {
       await claim.release().catch(ignored);
       return undefined;
     }
+    this.#refreshTerms();
     this.#startedClaims++;
     return claim;
   }

@@ -57,7 +57,7 @@ const TIMED_OUT = {
 
 /** Responds when the time is up even if a handler still runs, so that the finished messages do not repeat. */
 export async function workOffCall(
-  { messages, timeoutMs = Number.POSITIVE_INFINITY, ...order }: PushedCall,
+  { messages, group, timeoutMs = Number.POSITIVE_INFINITY, ...order }: PushedCall,
   handler: Handler,
   { timer, warn, signal, guard, remainingMs = Number.POSITIVE_INFINITY, ...options }: CallOptions,
 ): Promise<PushResult> {
@@ -92,6 +92,7 @@ export async function workOffCall(
   };
   const finished = workOff(claim, start, {
     ...options,
+    group,
     mayStart: () => budget.fitsAnother(),
     onSuccess: (message) => record(message, 'succeeded'),
   });

@@ -14,7 +14,8 @@ export interface ReceiveRequest {
   readonly max: number | undefined;
   /** How long to wait for the first message. */
   readonly waitSeconds: number;
-  readonly leaseMs: number;
+  /** By default, the current `lease` of the group or queue. */
+  readonly leaseMs?: number;
   /** Overrides `leaseMs`. */
   readonly lease?: string | number | undefined;
   /** Acknowledged in the same write. If that fails, no messages are claimed. */

@@ -96,7 +96,6 @@ export class Receiver<Payload = unknown> extends Handlers<Payload> {
       signal,
       requestId,
       lease,
-      leaseMs: terms.leaseMs,
       keepsOrder: terms.isStreamOrdered && keepsOrder,
     };
     const received = await receive(this.#context, requested);

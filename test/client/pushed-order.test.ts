@@ -155,3 +155,46 @@ test('LR18: a webhook never ends the process', async () => {
     keepsOrder: true,
   });
 });
+
+/** Sends one message in this format, and returns the response's body. */
+async function post(webhook, format, fields = {}) {
+  const call = { ...callOf({ format }, [{ body: '1' }]), ...fields };
+  const { body, headers } = encodePayload(call, { region: 'eu-west-1', nowMs: 0 });
+  const signed = { ...headers, ...webhookHeaders(call, body, Date.now()) };
+  const request = new Request('http://127.0.0.1/', { method: 'POST', body, headers: signed });
+  return await (await webhook(request)).json();
+}
+
+test.for(['billing', undefined])('LR21: the context of a call has the group %s', async (group) => {
+  const { orders } = setUp();
+  const groups = [];
+  const handle = (_message, context) => groups.push(context.group);
+
+  await orders.handler(handle)(pushEvent({ json: 0 }, group ? { group } : { queue: 'jobs' }));
+  for (const format of ['raw', 'batch', 'sqs'])
+    await post(orders.webhook(handle, { secret: SECRET }), format, { group });
+
+  expect(groups).toEqual([group, group, group, group]);
+});
+
+test.for([
+  [{ isSingleActive: true, group: undefined }, 3, 1],
+  [{ isSingleActive: true, group: undefined }, 2, 0],
+  [{ isSingleActive: true }, 3, 0],
+  [{ group: undefined }, 3, 0],
+] as const)(
+  'Q2: after a call of %j fails at attempt %i, a target warns %i times that later messages wait',
+  async ([source, attempt, count]) => {
+    const { orders, onWarning } = setUp();
+    const failing = () => Promise.reject(new TypeError('no'));
+    const webhook = orders.webhook(failing, { secret: SECRET, onFailure() {} });
+    const again = new Map([[40, { attempt, delays: 0 }]]);
+
+    for (const format of ['batch', 'sqs']) await post(webhook, format, { ...source, again });
+
+    const warning = [
+      expect.stringMatching(/later messages wait behind offset 40, .*TypeError: no/),
+    ];
+    expect(onWarning.mock.calls).toEqual(count === 0 ? [] : [warning]);
+  },
+);

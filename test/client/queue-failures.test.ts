@@ -99,6 +99,27 @@ test.for([
   },
 );
 
+test.for([
+  [{}, 1, 1],
+  [{ backoff: { base: 0 } }, 1, 1],
+  [{ backoff: { base: 1 } }, 1, 0],
+  [{}, 2, 0],
+] as const)(
+  'Q2: a single active worker with %j at concurrency %i warns %i times that later messages wait',
+  async ([settings, concurrency, count], { api }) => {
+    const single = { singleActiveConsumer: true, deliveryLimit: 5, lease: '2m' };
+    const { queue, failed, warnings } = await queueOf(api, { ...single, ...settings });
+
+    while ((await failed.get()).length === 0) {
+      await queue.work(throwing(new TypeError('no')), { ...IDLE, concurrency });
+      await api.clock.advance(1_000);
+    }
+
+    const waiting = /wait behind offset 0, .*\(TypeError: no\); set its backoff .* delivery_limit/;
+    expect(warnings().filter((text) => waiting.test(text))).toHaveLength(count);
+  },
+);
+
 test('PU19: a worker records the class of an error apart from its message', async ({ api }) => {
   const { client, queue, failed } = await queueOf(api, { deliveryLimit: 0 });
   await client.stream('s').publish([{ text: 'a' }, { text: 'b' }], { create: true });

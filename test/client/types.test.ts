@@ -33,6 +33,15 @@ interface Order {
 
 const schema = z.object({ at: z.iso.date().transform((text) => new Date(text)) });
 
+/** Never called. Programs call a handler with their own context, and declare narrower ones. */
+function calledHandlers(message: Parameters<Handler>[0], signal: AbortSignal): void {
+  const reading: Handler = (_message, { group }) =>
+    expectTypeOf(group).toEqualTypeOf<string | undefined>();
+  const narrow: Handler = (_message, context: { signal: AbortSignal }) => context.signal.aborted;
+  reading(message, { signal });
+  narrow(message, { signal, group: 'billing' });
+}
+
 /** Never called. */
 async function typedCalls(): Promise<void> {
   const varve = connect();
@@ -201,6 +210,7 @@ test('LR14: a description is a valid argument of a declaration', () => {
 
 test('LR12: connect() takes its URL from VARVE_URL', async () => {
   expectTypeOf(typedCalls).toBeFunction();
+  expectTypeOf(calledHandlers).toBeFunction();
   vi.stubEnv('VARVE_URL', 'http://127.0.0.1:1/stage/');
   const fetch = vi.fn<typeof globalThis.fetch>(async () => Response.json({}));
 

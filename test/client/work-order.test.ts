@@ -278,3 +278,28 @@ test('LR17: the setting onFailure and the callback are not taken for each other'
   expect(() => group.handler(() => {}, { on_failure: 'hold' })).toThrow('setting of the group');
   await expect(group.work(() => {}, { onFailure: 'hold' })).rejects.toThrow('setting of the group');
 });
+
+test('LR17: a running worker follows a changed lease after a minute', async ({ api }) => {
+  const { admin, group, work, requests, sleep } = await setUp(api, { lease: '30s' });
+  const handle = async ({ offset }) => {
+    if (offset === 0) await admin.stream('s').group('g').update({ lease: '2m' });
+    await sleep(25_000);
+  };
+
+  expect(await work(group, handle, { max: 1, ms: 160_000 })).toEqual(range(0, 6));
+
+  const leases = requests.filter(({ step }) => step === 'receive').map(({ lease }) => lease);
+  expect(leases.slice(0, 6)).toEqual([30_000, 30_000, 30_000, 30_000, 120_000, 120_000]);
+  expect(requests.filter(({ step }) => step === 'g')).toHaveLength(2);
+});
+
+test('LR17: a receive has the current lease of its group', async ({ api }) => {
+  const { admin, group } = await setUp(api, { lease: '30s' });
+  await (await group.receive({ requestId: 'first' })).release();
+  await admin.stream('s').group('g').update({ lease: '2m' });
+
+  await group.receive({ requestId: 'second' });
+  await api.clock.advance(119_000);
+
+  expect(await group.receive({ requestId: 'third' })).toBeUndefined();
+});
