@@ -6,7 +6,7 @@ import type { Duration, GroupSettings, KeyLoad } from './group-settings.ts';
 import { membersOf } from './message-object.ts';
 import { normalize, rejectNull } from './options.ts';
 import { type BatchOptions, type OutgoingMessages, publishRequest } from './publish-request.ts';
-import { Push, type PushStatus } from './push.ts';
+import { type HandlerError, Push, type PushStatus } from './push.ts';
 import { type DeliveredMessage, deliveredIn } from './received.ts';
 import { Receiver } from './receiver.ts';
 import type { DeleteOptions, Resource } from './resource.ts';
@@ -120,6 +120,15 @@ export interface QueueInfo extends QueueEntry {
       | 'destination_full'
       | 'rejected'
       | 'delivery_limit';
+  };
+  /** The failed message behind which others wait, in a single-active queue without a backoff. Only `describe` returns it. */
+  readonly failing_head?: {
+    readonly offset: number;
+    readonly failures: number;
+    readonly age_ms: number;
+    /** The reason for the latest failure. */
+    readonly reason?: string;
+    readonly error?: HandlerError;
   };
   readonly early_eviction?: EarlyEviction;
   /** With `fairness: key`, the keys with the most messages waiting and in flight. Only `describe` returns them. */

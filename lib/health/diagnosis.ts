@@ -42,7 +42,10 @@ export interface Finding {
 const STATES = ['healthy', 'waiting', 'stuck'] as const;
 
 /** Longer than the default lease, so that a restarting worker raises no alarm. */
-const STUCK_MS = 60_000;
+export const STUCK_MS = 60_000;
+
+/** A message that has failed this often is unlikely to succeed without a fix. */
+const STUCK_FAILURES = 3;
 
 export function diagnose(vitals: Vitals): Finding[] {
   if (vitals.isHeld) return diagnoseHold(vitals);
@@ -127,6 +130,33 @@ export function errorText({
   return (id ? `${said} (request ${id})`.trim() : said) || undefined;
 }
 
+export function isStoppedAt(head: { readonly failures: number; readonly ageMs: number }): boolean {
+  return head.failures >= STUCK_FAILURES && head.ageMs >= STUCK_MS;
+}
+
+interface FailedMessage {
+  readonly offset: number;
+  readonly partition?: number | undefined;
+  readonly reason?: string;
+  readonly error?: HandlerError;
+}
+
+/** Such as `offset 2 of partition 1`. */
+export function placeText({ offset, partition }: FailedMessage): string {
+  return partition === undefined
+    ? `offset ${offset}`
+    : `offset ${offset} of partition ${partition}`;
+}
+
+/** Such as `TypeError: total is undefined`. */
+export function causeText({ reason = '', error }: FailedMessage): string {
+  return exampleText({ reason, ...(error && { error }) }) ?? (reason || 'no reason given');
+}
+
+export function stopText(message: FailedMessage & { readonly failures: number }): string {
+  return `has stopped at ${placeText(message)}, which has failed ${plural(message.failures, 'time')}: ${causeText(message)}`;
+}
+
 export function severity(findings: readonly Finding[]): 0 | 1 | 2 {
   if (findings.length === 0) return 0;
   return findings.some(({ tone }) => tone === 'bad') ? 2 : 1;
@@ -192,7 +222,18 @@ export function diagnoseQueue(
   stalledMs = 0,
 ): Finding[] {
   const backlog = diagnoseBacklog(queue, isDeadLetterQueue, stalledMs);
-  return [...diagnoseDrop(queue), ...diagnoseCache(queue), ...backlog];
+  return [...diagnoseHead(queue), ...diagnoseDrop(queue), ...diagnoseCache(queue), ...backlog];
+}
+
+/** SPEC Q15. */
+function diagnoseHead({ failing_head: head, push }: QueueInfo): Finding[] {
+  if (head === undefined || !isStoppedAt({ ...head, ageMs: head.age_ms })) return [];
+  const fixes = [
+    'later messages wait behind it, so fix the handler, set a backoff to let them pass, or set a delivery limit to give it up',
+    ...(push ? ['then resume the target to end its wait'] : []),
+  ];
+  const advice = [stopText(head), ...fixes].join('; ');
+  return [{ tone: 'bad', text: `stopped at ${placeText(head)}`, advice }];
 }
 
 export function diagnoseCache({ early_eviction: eviction }: QueueInfo | StreamInfo): Finding[] {

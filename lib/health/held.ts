@@ -1,6 +1,6 @@
 /** Finds and describes the dead message at which a group with `on_failure: hold` has stopped (SPEC S25). */
 import type { Client, Delivery, Group, GroupInfo, HandlerError } from '../client/connect.ts';
-import { exampleText, isHeld } from './diagnosis.ts';
+import { causeText, isHeld, placeText } from './diagnosis.ts';
 import { collect, optional } from './loading.ts';
 
 export interface HeldMessage {
@@ -53,9 +53,7 @@ export async function firstHeld(
 
 /** Such as `held at offset 2, key "ada": TypeError: total is undefined`. */
 export function heldText(message: HeldMessage): string {
-  const { partition, offset, key, reason } = message;
-  const place = partition === undefined ? offset : `${offset} of partition ${partition}`;
+  const { key } = message;
   const keyText = key === null ? 'no key' : `key ${JSON.stringify(key) ?? 'unknown'}`;
-  const cause = exampleText(message) ?? (reason || 'no reason given');
-  return `held at offset ${place}, ${keyText}: ${cause}`;
+  return `held at ${placeText(message)}, ${keyText}: ${causeText(message)}`;
 }

@@ -16,6 +16,7 @@ import {
 } from '../../health/diagnosis.ts';
 import { type DescribedGroup, firstHeld, type HeldMessage, heldText } from '../../health/held.ts';
 import { collect, loadEach, optional } from '../../health/loading.ts';
+import { diagnoseRetries } from '../../health/retried.ts';
 import { deadLetterQueues, partitionOwners } from '../../health/topology.ts';
 import { bytes, plural } from '../../health/units.ts';
 import { shellWord } from '../shared/advice.ts';
@@ -168,6 +169,8 @@ function streamRows(stream: StreamInfo) {
 async function groupRow(context: Context, described: DescribedGroup) {
   const { source, info: group } = described;
   const held = await firstHeld(context.client, described);
+  const now = Date.now();
+  const retries = await diagnoseRetries(context.client, described, now);
   const { name, lag, ready, inflight, dead, members } = group;
   const counts = {
     // The lag omits the messages that wait for a predecessor, unless an earlier claim is open.
@@ -183,7 +186,7 @@ async function groupRow(context: Context, described: DescribedGroup) {
     ...(group.partitions && { super_stream: true }),
     ...counts,
     ...(group.top_keys && { top_keys: group.top_keys }),
-    ...verdict(diagnoseGroup(group, Date.now())),
+    ...verdict([...retries, ...diagnoseGroup(group, now)]),
     ...(held && { held: holdOf(context, described, held) }),
   };
 }
@@ -200,6 +203,7 @@ function queueRow(queue: QueueInfo, hasDeadLetters: boolean) {
     members: queue.members,
     ...(queue.top_keys && { top_keys: queue.top_keys }),
     ...verdict(diagnoseQueue(queue, hasDeadLetters)),
+    ...(queue.failing_head && { failing_head: queue.failing_head }),
   };
 }
 

@@ -3,6 +3,7 @@ import type { VNode } from 'preact';
 import type { GroupInfo } from '../../client/connect.ts';
 import { isHeld, severity, stateOf } from '../../health/diagnosis.ts';
 import { type DescribedGroup, firstHeld, heldText } from '../../health/held.ts';
+import { diagnoseRetries } from '../../health/retried.ts';
 import { count, duration } from '../../health/units.ts';
 import type { Parent } from '../editing/resources.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
@@ -77,6 +78,7 @@ export function Progress(
   return (
     <Card title="Progress" tools={<Findings findings={findings} />}>
       {isHeld(info) && <Held {...described} />}
+      <Retried {...described} />
       <Advice findings={findings} />
       <Fields
         style="stats"
@@ -90,6 +92,11 @@ export function Progress(
       {position < end && <Bar parent={parent} info={info} />}
     </Card>
   );
+}
+
+function Retried(described: DescribedGroup): VNode {
+  const { data: findings = [] } = usePoll(() => diagnoseRetries(client, described, Date.now()));
+  return <Advice findings={findings} />;
 }
 
 function Held(described: DescribedGroup): VNode {

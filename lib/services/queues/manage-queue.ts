@@ -52,6 +52,7 @@ import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rejectReserved, scalarOf } from '../streams/declare-stream.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
 import { enforceQueue, inspectQueue } from './enforce-queue.ts';
+import { type DescribedHead, describeFailingHead } from './failing-head.ts';
 import { findQueue, type QueueEntry, updateDefinition } from './queue-catalog.ts';
 import type { QueueSnapshot } from './queued-messages.ts';
 import {
@@ -67,6 +68,8 @@ export interface QueueDescription extends QueueEntry, QueueCounts {
   /** Set if damaged data kept the queue from applying its limits or forwarding its dead letters. */
   readonly damage?: string;
   readonly push?: PushState;
+  /** Set only if other messages wait behind it. */
+  readonly failingHead?: DescribedHead | undefined;
 }
 
 export interface QueueCounts {
@@ -282,7 +285,9 @@ export async function describeQueue(
   if (entry === undefined) throw queueNotFound(name);
   const push = await pushStateOf(components, [snapshot.loaded]);
   const counts = await countQueue(components, snapshot);
-  return { ...entry, ...counts, ...(damage && { damage }), ...(push && { push }) };
+  const hasOthers = counts.depth - counts.retrying > 1;
+  const failingHead = hasOthers ? await describeFailingHead(components, snapshot) : undefined;
+  return { ...entry, ...counts, failingHead, ...(damage && { damage }), ...(push && { push }) };
 }
 
 /** Much cheaper than a description. Call right after a receive, whose write has confirmed the cached state. */

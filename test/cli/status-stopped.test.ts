@@ -1,0 +1,98 @@
+/** `varve status` for a source that waits behind one message. */
+import { describe, expect, onTestFinished, vi } from 'vitest';
+import { runCli } from '../support/cli.ts';
+import { clientOf, fetchOf } from '../support/client/client-api.ts';
+import { groupTest, STORES } from '../support/groups/group-test.ts';
+
+const MINUTE_MS = 60_000;
+const FAILURE = { reason: 'total is\nundefined', errorType: 'TypeError' };
+const JOBS = [0, 1, 2].map((json) => ({ json, key: 'ada' }));
+
+/** The command sees this API and its clock. */
+function statusOf(api) {
+  const fetch = vi.spyOn(globalThis, 'fetch').mockImplementation(fetchOf(api));
+  const now = vi.spyOn(Date, 'now').mockImplementation(() => api.clock.nowMs());
+  onTestFinished(() => {
+    fetch.mockRestore();
+    now.mockRestore();
+  });
+  return async () => {
+    const command = 'status --url http://127.0.0.1:4600';
+    const { code, out, err } = await runCli(`${command} --check`);
+    const json = await runCli(`${command} --json`);
+    expect(json.code).toBe(0);
+    return { code, out, err, row: JSON.parse(json.out).work[0] };
+  };
+}
+
+let requests = 0;
+
+function receive(source, max = 1) {
+  const requestId = `r${requests++}`;
+  return source.receive({ member: 'm', max, keepsOrder: true, lease: '1h', requestId });
+}
+
+/** Acknowledges the first message, and fails the next one. */
+async function failSecond(source, failures: number): Promise<void> {
+  await (await receive(source)).ack();
+  for (let left = failures; left > 0; left--) {
+    const claim = await receive(source, 2);
+    await claim.nack(claim.messages.slice(0, 1), FAILURE);
+    await claim.release();
+  }
+}
+
+describe.each(STORES)('%s', (store) => {
+  const test = groupTest(store);
+
+  async function groupOf(api, settings, isPartitioned = false) {
+    const client = clientOf(api);
+    const source = isPartitioned ? client.superStream('s') : client.stream('s');
+    await source.declare(isPartitioned ? { partitions: 2 } : {});
+    await client.stream(isPartitioned ? 's-1' : 's').publish(JOBS);
+    await source.group('g').declare({ maxAttempts: 20, backoff: { base: 0 }, ...settings });
+    return source.group('g');
+  }
+
+  test.for([
+    [{ ordering: 'stream' }, false, 'offset 1'],
+    [{ ordering: 'key', onFailure: 'hold' }, false, 'offset 1'],
+    [{ mode: 'single_active' }, false, 'offset 1'],
+    [{ ordering: 'stream' }, true, 'offset 1 of partition 1'],
+  ] as const)(
+    'S24: names the message that a group with %j retries, and passes the check',
+    async ([settings, isPartitioned, place], { api }) => {
+      await failSecond(await groupOf(api, settings, isPartitioned), 3);
+      const status = statusOf(api);
+      expect((await status()).row.advice).toBeUndefined();
+      await api.clock.advance(MINUTE_MS);
+
+      const { code, out, row } = await status();
+
+      expect(out).toContain(
+        `s/g has stopped at ${place}, which has failed 3 times: TypeError: total is\\nundefined;`,
+      );
+      expect([code, row]).toMatchObject([0, { state: 'waiting', failing: true }]);
+    },
+  );
+
+  test.for([
+    [{ ordering: 'stream' }, 2],
+    [{}, 3],
+  ] as const)(
+    'S24: names none in a group with %j after %i failures',
+    async ([settings, failures], { api }) => {
+      await failSecond(await groupOf(api, settings), failures);
+      await api.clock.advance(MINUTE_MS);
+
+      expect((await statusOf(api)()).row.advice).toBeUndefined();
+    },
+  );
+
+  test('LR20: a handler that hangs passes the check', async ({ api }) => {
+    await receive(await groupOf(api, { ordering: 'stream' }));
+    await api.clock.advance(MINUTE_MS * 30);
+
+    expect(await statusOf(api)()).toMatchObject({ code: 0, row: { state: 'waiting' } });
+  });
+});
