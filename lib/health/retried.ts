@@ -23,9 +23,8 @@ function hasWaitingSuccessors({ settings, lag, ready, inflight, deferred }: Grou
 }
 
 function isZeroBackoff(backoff: unknown): boolean {
-  return (
-    typeof backoff === 'object' && backoff !== null && 'base' in backoff && backoff.base === '0s'
-  );
+  if (typeof backoff !== 'object' || backoff === null || !('base' in backoff)) return false;
+  return Number.parseFloat(String(backoff.base)) === 0;
 }
 
 /** The oldest unfinished message of each partition, if it is late. The oldest comes first. */
