@@ -7,15 +7,16 @@ import { BlockedQueue, isRepeatedFailure } from './blocked-queue.ts';
 import { HeldClaim, isLost } from './claim.ts';
 import { ClaimSize } from './claim-size.ts';
 import { askGroup, type GroupPlace, ignored } from './group-request.ts';
-import { type Duration, parseTerms, type Terms, withLease } from './group-settings.ts';
+import type { Duration, Terms } from './group-settings.ts';
 import { type HandlerTimeouts, type TimeoutOption, timeoutsOf } from './handler-timeout.ts';
 import { keepLease } from './keep-lease.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
+import { MemberTerms } from './member-terms.ts';
 import { warnOnConsole, warnOnce } from './options.ts';
 import { holdsSuccessors, isSequential } from './order.ts';
 import type { Gap } from './page.ts';
 import { Poller } from './polling.ts';
-import { drawName, type ReceiveRequest, receive, termsOfClaim, warnOfGap } from './receive.ts';
+import { drawName, type ReceiveRequest, receive, warnOfGap } from './receive.ts';
 import type { DeliveredMessage, Received } from './received.ts';
 import { brief, lasting, type RetryEvent } from './retry.ts';
 import { Slots } from './slots.ts';
@@ -54,9 +55,6 @@ export interface ClaimOptions extends MemberOptions {
 /** In a batch, acknowledgements wait this long to share a request. */
 const BATCH_ACK_DELAY_MS = 100;
 
-/** A member reads its settings again when it gets a claim and they are this old. */
-const TERMS_AGE_MS_MAX = 60_000;
-
 /** A stopping member leaves and then waits this long for its last receive to end, once for each entry. */
 const LAST_RECEIVE_WAITS_MS = [100, 400, 2_500];
 
@@ -79,6 +77,7 @@ export class Member {
   readonly #options: ClaimOptions & { readonly signal: AbortSignal };
   readonly #name: string;
   readonly #id: string;
+  readonly #terms: MemberTerms;
   readonly #poller: Poller;
   readonly #deadline: StopDeadline;
   readonly #claimSize: ClaimSize;
@@ -87,9 +86,6 @@ export class Member {
   readonly #running = new Set<Promise<void>>();
   /** By partition, the handlers of the latest claim under stream order. They can outlive their lease. */
   readonly #lastOfPartition = new Map<number | undefined, Promise<void>>();
-  #terms: Terms | undefined;
-  /** When they were last requested, on the monotonic clock. */
-  #termsReadMs = 0;
   #requestCount = 0;
   /** Claims that may still contain a started message. */
   #startedClaims = 0;
@@ -118,6 +114,7 @@ export class Member {
     };
     this.#persistent = { ...this.#context, retrying: { ...retrying, onRetry } };
     this.#options = options;
+    this.#terms = new MemberTerms(this.#context, options);
     this.#poller = new Poller(place.polling);
     this.#blockedQueue = new BlockedQueue(place);
     this.#claimSize = new ClaimSize(place.retrying.timer);
@@ -131,9 +128,9 @@ export class Member {
     const { signal } = this.#options;
     this.#deadline.resume();
     try {
-      const terms = await this.#loadTerms();
+      await this.#terms.load();
       while (!signal.aborted) {
-        const claim = await this.#next(terms);
+        const claim = await this.#next();
         if (claim === undefined) continue;
         const slow = new SlowHandlers(this.#context, claim.leaseMs);
         const stop = this.#keepLease(claim, () => slow.checkLoop(claim.unsettled));
@@ -192,16 +189,16 @@ export class Member {
     };
 
     try {
-      const terms = await this.#loadTerms();
+      await this.#terms.load();
       while (!signal.aborted) {
         isReceiving = true;
         if (this.#timeouts?.abandoned) await this.#standAside(this.#timeouts);
-        const claim = await this.#next(terms, max ?? this.#claimSize.next(slots.free));
+        const claim = await this.#next(max ?? this.#claimSize.next(slots.free));
         isReceiving = false;
         if (claim === undefined) continue;
         const task = run(claim).finally(() => running.delete(task));
         running.add(task);
-        if (this.#holdsEveryPartition(claim, terms)) await Promise.race(running);
+        if (this.#holdsEveryPartition(claim)) await Promise.race(running);
         await slots.whenFree();
         // Handlers that finish in the same tick share the next claim.
         if (this.#processed === undefined) await wait(this.#context.retrying.timer, 0, signal);
@@ -217,7 +214,8 @@ export class Member {
   }
 
   /** Under stream order a partition has one claim at a time, so a receive would then find nothing. */
-  #holdsEveryPartition({ isStreamOrdered }: HeldClaim, { partitions = 1 }: Terms): boolean {
+  #holdsEveryPartition({ isStreamOrdered }: HeldClaim): boolean {
+    const { partitions = 1 } = this.#terms.current;
     return isStreamOrdered && this.#running.size >= partitions;
   }
 
@@ -235,23 +233,6 @@ export class Member {
       await this.#leave();
       await timeouts.whenEnded(signal, ABANDONED_WARNING_MS);
     }
-  }
-
-  async #loadTerms(): Promise<Terms> {
-    const { signal, lease } = this.#options;
-    this.#termsReadMs = this.#nowMs();
-    const terms = await askGroup(this.#context, { method: 'GET', signal }, parseTerms);
-    this.#terms = withLease(terms, lease);
-    return this.#terms;
-  }
-
-  /** Does not delay the claim. After a failure, the known terms serve until the next time. */
-  #refreshTerms(): void {
-    if (this.#nowMs() - this.#termsReadMs >= TERMS_AGE_MS_MAX) this.#loadTerms().catch(ignored);
-  }
-
-  #nowMs(): number {
-    return this.#context.retrying.timer.now?.() ?? 0;
   }
 
   async #handle(
@@ -308,7 +289,7 @@ export class Member {
   }
 
   #warnOfLoop(error: unknown, message: DeliveredMessage, stopsAtFailure: boolean): void {
-    const { requeuesInPlace, retriesAtOnce } = this.#terms ?? {};
+    const { requeuesInPlace, retriesAtOnce } = this.#terms.current;
     if (!isRepeatedFailure(error, message)) return;
     if (stopsAtFailure && requeuesInPlace) {
       this.#blockedQueue.reportToWorker(error, message);
@@ -329,11 +310,11 @@ export class Member {
     return keepLease(claim, this.#context.retrying.timer, leaseMs, onBeat);
   }
 
-  async #next(initial: Terms, max = this.#options.max): Promise<HeldClaim | undefined> {
+  async #next(max = this.#options.max): Promise<HeldClaim | undefined> {
     const settle = await this.#processed?.rest();
     const { signal, onGap = (gap) => warnOfGap(this.#context, gap) } = this.#options;
     let received: Received;
-    const terms = this.#terms ?? initial;
+    const terms = this.#terms.current;
     this.#hasRetried = false;
     this.#hasFreedPartition = false;
     this.#stop?.receiveStarted();
@@ -359,14 +340,12 @@ export class Member {
     if (isIdle && (this.#stop?.foundNothing(() => this.#sleep?.end()) ?? 'sleep') === 'sleep')
       await this.#pause(terms, settle !== undefined);
     if (token === undefined || messages.length === 0) return undefined;
-    this.#terms = await termsOfClaim(received, this.#terms ?? terms, () => this.#loadTerms());
-    const claimed = { ...this.#terms, leaseMs: terms.leaseMs };
+    const claimed = { ...(await this.#terms.ofClaim(received)), leaseMs: terms.leaseMs };
     const claim = new HeldClaim(this.#persistent, { token, messages }, claimed);
     if (signal.aborted) {
       await claim.release().catch(ignored);
       return undefined;
     }
-    this.#refreshTerms();
     this.#startedClaims++;
     return claim;
   }
@@ -431,7 +410,7 @@ export class Member {
     }
     return (
       'their claim ended before they were settled; ' +
-      `if a handler blocks the event loop for longer than the lease of ${this.#terms?.leaseMs} ms, raise the lease option`
+      `if a handler blocks the event loop for longer than the lease of ${this.#terms.current.leaseMs} ms, raise the lease option`
     );
   }
 
@@ -454,7 +433,7 @@ export class Member {
     if (this.#options.signal.aborted) await claim.release(claim.unstarted).catch(ignored);
     this.#hasFreedPartition ||= claim.isStreamOrdered;
     // Messages with the same keys may be deliverable now.
-    if (claim.isOrdered || this.#terms?.limitsKeys) this.#sleep?.end();
+    if (claim.isOrdered || this.#terms.current.limitsKeys) this.#sleep?.end();
   }
 
   async #acknowledgeProcessed(): Promise<void> {
