@@ -3,9 +3,10 @@
 import { deadEndWarnings } from '../core/dead-letters/dead-end-warnings.ts';
 import type { DeadEndCause } from '../core/dead-letters/dead-ends.ts';
 import { isFields, tryParse } from '../core/log/field-table.ts';
-import type { DefinitionsDocument } from '../core/policies/definitions.ts';
+import type { Definitions, DefinitionsDocument } from '../core/policies/definitions.ts';
 import { parseDefinitions } from '../core/policies/parse-definitions.ts';
 import { planDeadLetters } from '../core/policies/planned-dead-letters.ts';
+import { planStreams } from '../core/policies/planned-streams.ts';
 import { type Fields, finish, type Sections } from './definitions.ts';
 
 /** These have no bearing on a route, and need more than JSON to be parsed. */
@@ -14,7 +15,12 @@ const IGNORED: readonly string[] = ['schedules', 'push', 'filter'];
 const ROUTING_FIELD =
   /^(?:name|(?:super_)?stream|source|destination)$|(?:exchange|routing.key|dead_letter_queue)$/;
 /** The causes that depend on bindings. */
-const ROUTED_CAUSES: readonly DeadEndCause[] = ['no_binding', 'own_key_unbound', 'cycle'];
+const ROUTED_CAUSES: readonly DeadEndCause[] = [
+  'no_binding',
+  'own_key_unbound',
+  'cycle',
+  'destination_expires',
+];
 const STAND_IN = 'unresolved-token-';
 
 /** Empty for invalid definitions, which fail validation. A route that depends on a token is taken to work. */
@@ -22,13 +28,11 @@ export function deadLetterNotes(
   sections: Sections,
   isToken: (value: unknown) => boolean,
 ): string[] {
-  const document = documentOf(withoutTokens(sections, isToken));
-  const parsed = tryParse(() => ({ definitions: finish(parseDefinitions(document, undefined)) }));
-  if (parsed.kind !== 'ok') return [];
-  const { definitions } = parsed;
-  const planned = finish(
-    planDeadLetters(definitions, { streams: [], exchanges: [], policies: [] }),
-  );
+  const definitions = knownDefinitions(sections, isToken);
+  if (definitions === undefined) return [];
+  const existing = { streams: [], exchanges: [], policies: [] };
+  const streams = finish(planStreams(definitions, existing));
+  const planned = finish(planDeadLetters(definitions, existing, streams));
   if (planned === undefined) return [];
   const sources = planned.sources
     .filter(({ target }) => !hasStandIn(target))
@@ -39,6 +43,16 @@ export function deadLetterNotes(
     .map(
       ({ message }) => `definitions: ${message}. Resources declared elsewhere were not checked.`,
     );
+}
+
+/** The definitions as far as synthesis knows them. Undefined if they are invalid. */
+export function knownDefinitions(
+  sections: Sections,
+  isToken: (value: unknown) => boolean,
+): Definitions | undefined {
+  const document = documentOf(withoutTokens(sections, isToken));
+  const parsed = tryParse(() => ({ definitions: finish(parseDefinitions(document, undefined)) }));
+  return parsed.kind === 'ok' ? parsed.definitions : undefined;
 }
 
 function hasStandIn(value: object): boolean {

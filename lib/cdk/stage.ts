@@ -40,6 +40,7 @@ import {
   type Sections,
 } from './definitions.ts';
 import { accountProblem, importedUrl, parameterProblem } from './other-accounts.ts';
+import { settingNotes } from './setting-notes.ts';
 import { unknownNameNotes } from './unknown-names.ts';
 
 export interface StageProps {
@@ -340,6 +341,8 @@ export class VarveStage extends Construct {
     if (this.#derived.movedTargets.length > 0) return;
     for (const message of deadLetterNotes(this.#definitions, Token.isUnresolved))
       note(this, 'dead-letters', message);
+    for (const message of settingNotes(this.#definitions, Token.isUnresolved))
+      note(this, 'setting', message);
     // An attached stage uses what another application declares.
     if (this.constructor === VarveStage) return;
     for (const message of unknownNameNotes(
@@ -410,6 +413,7 @@ function note(
     | 'first-deployment'
     | 'number'
     | 'other-account'
+    | 'setting'
     | 'start'
     | 'timeout'
     | 'unknown-name'

@@ -30,6 +30,13 @@ test('DL2: names the entry and the form that works, also beside tokens', () => {
   expect(notes(bound('other'))).toEqual([expect.stringContaining('routes the key "mail" to no')]);
 });
 
+test('T21: names a destination with delete_after', () => {
+  const streams = [{ name: 'failed', delete_after: '30D' }];
+  expect(notes({ streams, queues: [mail('', 'failed')] })).toEqual([
+    expect.stringContaining('"failed" names a stream that delete_after deletes'),
+  ]);
+});
+
 test.each([
   ['a queue that is declared later', { queues: [mail('', 'failed'), { name: 'failed' }] }],
   ['a matching binding', bound('mail')],

@@ -7,7 +7,7 @@ import { type Policy, settingName } from '../policies/policy.ts';
 import { effectiveQueueSettings, groupSettingsOf } from '../queues/queue-settings.ts';
 import { quote } from '../quote.ts';
 import type { DeadLetterRoute } from './dead-ends.ts';
-import { DEAD_LETTER_FIELDS, type DeadLetterTarget } from './target.ts';
+import { DEAD_LETTER_FIELDS, type DeadLetterTarget, isDefaultExchange } from './target.ts';
 
 export interface DeadLetterSource extends DeadLetterRoute {
   readonly kind: 'queue' | 'group';
@@ -22,6 +22,12 @@ export interface DeadLetterSource extends DeadLetterRoute {
 export interface NamedQueue {
   readonly name: string;
   readonly definition: QueueDefinition;
+}
+
+/** The queue or stream that the route names itself, as `dead_letter_queue` does. */
+export function namedDestination({ target }: DeadLetterRoute): string | undefined {
+  const { exchange, routingKey } = target;
+  return exchange !== undefined && isDefaultExchange(exchange) ? routingKey : undefined;
 }
 
 /** Empty if the queue has no dead-letter exchange, either its own or from a policy. */

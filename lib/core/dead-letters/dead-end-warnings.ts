@@ -5,10 +5,11 @@ import type { DeadLetterSource } from './dead-end-sources.ts';
 import { type DeadEndCause, DeadEndFinder, type Topology } from './dead-ends.ts';
 import { isDefaultExchange } from './target.ts';
 
-export const DEAD_END_CODE = 'dead_letters_unroutable';
-
 export interface DeadEndWarning {
+  readonly code: 'dead_letters_unroutable' | 'dead_letter_destination_expires';
   readonly cause: DeadEndCause;
+  /** That of its source. */
+  readonly path: string;
   readonly field: string;
   readonly message: string;
 }
@@ -39,15 +40,23 @@ interface Explanation {
 function warningOf(source: DeadLetterSource, cause: DeadEndCause): DeadEndWarning {
   const { field, problem, fix, affected = 'dead messages' } = explain(source, cause);
   const outcome = source.kind === 'queue' ? 'are dropped' : 'stay in the group';
-  const text = `${problem}, so ${affected} ${outcome}; ${fix}`;
+  const when = cause === 'destination_expires' ? 'after that ' : '';
+  const text = `${problem}, so ${when}${affected} ${outcome}; ${fix}`;
   const message = source.subject ? `${source.subject}: ${text}` : text;
-  return { cause, field: source.path + field, message };
+  const code =
+    cause === 'destination_expires' ? 'dead_letter_destination_expires' : 'dead_letters_unroutable';
+  return { code, cause, path: source.path, field: source.path + field, message };
 }
 
 function spelled(name: string, spelling: DeadLetterSource['spelling']): string {
   if (spelling === 'field') return name;
   return (spelling === 'amqp' ? 'x-' : '') + name.replaceAll('_', '-');
 }
+
+const EXPIRING = {
+  problem: 'names a stream that delete_after deletes once it is quiet',
+  fix: 'remove delete_after from that stream or exclude it from the policy, or name a queue',
+};
 
 function explain(source: DeadLetterSource, cause: DeadEndCause): Explanation {
   const { target, spelling, kind } = source;
@@ -89,6 +98,8 @@ function explain(source: DeadLetterSource, cause: DeadEndCause): Explanation {
       return ofKey('names an exchange, not a queue or stream', `set ${exchangeField} to ${key}`);
     case 'destination_missing':
       return ofKey('names no queue or stream', 'correct the name, or declare that queue');
+    case 'destination_expires':
+      return ofKey(EXPIRING.problem, EXPIRING.fix);
     case 'no_binding':
       return target.routingKey === undefined
         ? ofExchange('has no binding that leads to a queue or stream', 'bind a queue to it')

@@ -40,6 +40,8 @@ export interface ExchangeRoutes {
 export interface Topology {
   readonly exchanges: ReadonlyMap<string, ExchangeRoutes>;
   readonly kinds: ReadonlyMap<string, 'queue' | 'stream'>;
+  /** The streams with `delete_after`. */
+  readonly expiring: ReadonlySet<string>;
 }
 
 /** Stands for an exchange whose bindings are not all known, so it is taken to lead somewhere. */
@@ -83,6 +85,7 @@ export type DeadEndCause =
   | 'key_unset'
   | 'key_is_exchange'
   | 'destination_missing'
+  | 'destination_expires'
   | 'no_binding'
   | 'own_key_unbound'
   | 'cycle';
@@ -110,8 +113,17 @@ export class DeadEndFinder {
       : this.#reachedByBindings(exchange, routingKey);
     if (typeof reached === 'string') return reached;
     if (reached.every((name) => name === cannotReturnTo)) return 'cycle';
+    if (isDefaultExchange(exchange) && reached.some((name) => this.#expires(name)))
+      return 'destination_expires';
     if (routingKey !== undefined || queue === undefined) return undefined;
     return this.#routesOwnKey(exchange, queue) ? undefined : 'own_key_unbound';
+  }
+
+  /** A stream with a binding is never deleted (SPEC T22). */
+  #expires(stream: string): boolean {
+    if (!this.#topology.expiring.has(stream)) return false;
+    this.#boundKeys ??= boundKeysOf(this.#topology);
+    return !this.#boundKeys.has(stream);
   }
 
   /** Whether the exchange routes the queue's name, or a key that the queue is bound with. A pattern may give any key. */

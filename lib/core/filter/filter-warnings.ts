@@ -1,4 +1,5 @@
 /** Finds the conditions of a valid filter that do not select what their author probably meant (SPEC F12). */
+import { quote } from '../quote.ts';
 import type { FilterPart } from './filter.ts';
 
 export interface FilterWarning {
@@ -28,6 +29,20 @@ export function notComparable(path: string): FilterWarning {
 
 export function emptyList(path: string): FilterWarning {
   return neverMatches(path, 'is an empty list and never matches; add a value, or remove the field');
+}
+
+/** Does not match the padding of Base64, or a URL. */
+const HEADER_CONDITION = /^([\p{L}\p{N}_.:-]{1,255}) ?==? ?([^=].*)$/su;
+
+/** For a filter value such as `type=paid`, which keeps its meaning, because values can contain `=`. */
+export function looksLikeHeader(field: string, value: string): FilterWarning | undefined {
+  const [, name, wanted] = HEADER_CONDITION.exec(value) ?? [];
+  if (name === undefined || wanted === undefined) return undefined;
+  return {
+    code: 'filter_looks_like_header',
+    field,
+    message: `${field} ${quote(value)} is compared with the header x-stream-filter-value, not with the header ${quote(name)}; for that one, use the JSON filter {${quote(name)}: ${quote(wanted)}}, or in a command -H ${quote(`${name}=${wanted}`)}; to keep the meaning without this warning, write {"x-stream-filter": ${quote(value)}}`,
+  };
 }
 
 /** For `match: all`: the first condition that leaves its header no possible value. */

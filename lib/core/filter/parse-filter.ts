@@ -11,6 +11,7 @@ import {
   contradiction,
   emptyList,
   type FilterWarning,
+  looksLikeHeader,
   nestingIgnored,
   notComparable,
   type PlacedPart,
@@ -60,8 +61,8 @@ export function parseFilter({
     if (!(error instanceof FilterError)) throw error;
     return { kind: 'reject', path: error.path, reason: error.message };
   }
-  const { all, unmatchable, nested, listPath } = parts;
-  const warnings = [unmatchable, match === 'all' ? contradiction(all) : nested].filter(
+  const { all, unmatchable, headerLike, nested, listPath } = parts;
+  const warnings = [unmatchable, headerLike, match === 'all' ? contradiction(all) : nested].filter(
     (warning) => warning !== undefined,
   );
   return {
@@ -87,6 +88,7 @@ class Parts {
   readonly all: PlacedPart[] = [];
   readonly hasLists: boolean;
   unmatchable: FilterWarning | undefined;
+  headerLike: FilterWarning | undefined;
   nested: FilterWarning | undefined;
   listPath: string | undefined;
   #points = 0;
@@ -125,6 +127,7 @@ function parseJson(text: string): unknown {
 function addFilter(parts: Parts, value: unknown, path: string): void {
   if (typeof value === 'string') {
     addValues(parts, value, path);
+    for (const one of value.split(',')) parts.headerLike ??= looksLikeHeader(path, one.trim());
   } else if (Array.isArray(value)) {
     value.forEach((element: unknown, at) => {
       if (value.length > 1 && isRawObject(element) && Object.keys(element).length > 1)

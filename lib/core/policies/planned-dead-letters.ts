@@ -20,7 +20,7 @@ import {
   STANDARD_EXCHANGES,
   withExchangePolicy,
 } from '../exchanges/exchange.ts';
-import type { StreamSettings } from '../log/settings.ts';
+import { deleteAfterMs } from '../log/expiry.ts';
 import { quote } from '../quote.ts';
 import { SUPER_STREAM_EXCHANGE } from '../super-streams/exchange-routing.ts';
 import {
@@ -29,13 +29,11 @@ import {
   type SuperStreamName,
 } from '../super-streams/super-stream.ts';
 import type { Definitions } from './definitions.ts';
-import { compilePolicies, isPolicy, type Policy, type PolicyMatcher, queueKind } from './policy.ts';
+import { type ExistingStreams, type PlannedStream, plannedPolicies } from './planned-streams.ts';
+import { compilePolicies, type PolicyMatcher, queueKind } from './policy.ts';
 
-export interface ExistingResources {
-  /** Including queues. */
-  readonly streams: readonly { readonly name: string; readonly settings: StreamSettings }[];
+export interface ExistingResources extends ExistingStreams {
   readonly exchanges: readonly { readonly name: string; readonly settings: ExchangeSettings }[];
-  readonly policies: readonly Policy[];
   /** Unset while super streams cannot be exchanges. */
   readonly routableSuperStreams?:
     | readonly { readonly name: SuperStreamName; readonly layout: PartitionLayout }[]
@@ -52,9 +50,9 @@ export interface PlannedDeadLetters {
 export function* planDeadLetters(
   definitions: Definitions,
   existing: ExistingResources,
+  streams: readonly PlannedStream[],
 ): Generator<void, PlannedDeadLetters | undefined> {
-  const kept = existing.policies.filter((one) => !definitions.policies.some(isPolicy(one)));
-  const policies = [...kept, ...definitions.policies];
+  const policies = plannedPolicies(definitions, existing);
   const hasSetting =
     policies.some(policyTarget) ||
     definitions.queues.some(({ settings }) => settings.dead_letter_exchange !== undefined) ||
@@ -64,7 +62,10 @@ export function* planDeadLetters(
   const sources = yield* sourcesOf(definitions, existing, match);
   const kinds = kindsOf(definitions, existing);
   const exchanges = yield* exchangesOf(definitions, existing, { match, kinds });
-  return { sources, topology: { kinds, exchanges } };
+  const expiring = new Set(
+    streams.flatMap(({ name, settings }) => (deleteAfterMs(name, settings) ? name : [])),
+  );
+  return { sources, topology: { kinds, exchanges, expiring } };
 }
 
 function* sourcesOf(

@@ -4,7 +4,6 @@ import { ANYONE, hasScopeOn, permits, type ResourceGrant } from '../../core/acce
 import { KEPT_SETTINGS } from '../../core/amqp/declarations.ts';
 import { dialectAttribute } from '../../core/amqp/dialect.ts';
 import { queueSources } from '../../core/dead-letters/dead-end-sources.ts';
-import { DEAD_END_CODE } from '../../core/dead-letters/dead-end-warnings.ts';
 import { compareFields } from '../../core/log/field-table.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
@@ -18,6 +17,7 @@ import { touchQueue } from '../../services/queues/sweep-queue.ts';
 import { purgeQueue } from '../../services/queues/take-waiting.ts';
 import { ignoreMissing, queueNotFound } from '../../services/shared/log-error.ts';
 import { deleteStream } from '../../services/streams/change-stream.ts';
+import { checkStreamSettings } from '../../services/streams/check-settings.ts';
 import { declareStream } from '../../services/streams/declare-stream.ts';
 import { loadStream } from '../../services/streams/load-stream.ts';
 import type { Subscription } from '../../services/subscriptions/consumer.ts';
@@ -284,8 +284,8 @@ export class QueueMethods {
     const { components, telemetry } = this.#context;
     const sources = queueSources(queue).map((one) => ({ ...one, spelling: 'amqp' as const }));
     // The log is for operators, so it need not hide any resource.
-    for (const { message } of await checkRoutes(components, ANYONE, sources))
-      telemetry.warn(DEAD_END_CODE, { queue: queue.name, message });
+    for (const { code, message } of await checkRoutes(components, ANYONE, sources))
+      telemetry.warn(code, { queue: queue.name, message });
   }
 
   /** A numeric `maxAge` is ambiguous: the sender may mean seconds, and other brokers reject it (SPEC AM18). */
@@ -298,7 +298,12 @@ export class QueueMethods {
       const message = `x-max-age ${maxAge} means ${maxAge} milliseconds; ${fix}`;
       telemetry.warn('duration_in_milliseconds', { stream: name, message });
     }
-    await declareStream(components, name, { ...settings, kept: KEPT_SETTINGS.stream });
+    const declaration = { ...settings, kept: KEPT_SETTINGS.stream };
+    const { created, description } = await declareStream(components, name, declaration);
+    if (!created) return;
+    const request = { principal: ANYONE, isCreation: true };
+    for (const { code, message } of await checkStreamSettings(components, description, request))
+      telemetry.warn(code, { stream: name, message });
   }
 
   #requireSameFlags(queue: QueueEntry, method: Method<'queue.declare'>): void {

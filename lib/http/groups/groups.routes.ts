@@ -1,8 +1,9 @@
 /** The routes that manage and inspect the groups of any target (SPEC S1, S6, S10, S12, T17). */
 
 import type * as z from 'zod';
-import type { Principal } from '../../core/access/permission.ts';
+import { type Principal, permits } from '../../core/access/permission.ts';
 import { groupSources } from '../../core/dead-letters/dead-end-sources.ts';
+import { changeWarnings } from '../../core/groups/change-warnings.ts';
 import { retryWindowMs } from '../../core/groups/group.ts';
 import { retainsRetries } from '../../core/groups/retry-hold.ts';
 import { formatDuration } from '../../core/log/duration.ts';
@@ -12,6 +13,7 @@ import type { ListQuery } from '../../ports/log-store.ts';
 import { checkRoutes } from '../../services/dead-letters/check-routes.ts';
 import type { ErrorCounts } from '../../services/groups/count-errors.ts';
 import type {
+  ChangedGroup,
   DeclaredGroup,
   DeclareRequest,
   GroupChange,
@@ -42,7 +44,7 @@ export interface GroupTarget<Reference>
   readonly entry: JsonAction<Reference, GroupEntry>;
   readonly describe: JsonAction<Reference>;
   readonly declare: Action<Reference, DeclareRequest, GroupDeclaration>;
-  readonly change: Action<Reference, GroupChange, DeclaredGroup>;
+  readonly change: Action<Reference, GroupChange, ChangedGroup>;
   readonly remove: Action<Reference, void, boolean>;
   notFound(reference: Reference): LogError;
   /** Absent if a group reads more than one stream. */
@@ -112,7 +114,7 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
         checkRetries(request.warnings, entry);
         request.warnings.addAll(await checkGroupFilter(components, entry));
         const sources = groupSources(entry.settings, target.streamOf?.(reference));
-        request.warnings.addDeadEnds(await checkRoutes(components, principal, sources));
+        request.warnings.addAll(await checkRoutes(components, principal, sources));
         const value = hideSettings(principal, await target.entry.run(components, reference, entry));
         const start = {
           ...(placements.some(({ clamped, cause }) => clamped && cause === 'creation') && {
@@ -142,7 +144,7 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
       ...operationOf(
         target,
         'change',
-        'Sets the given fields; null restores a default. A new filter or pattern applies to messages not yet delivered. A lower `max_attempts` applies to pending retries immediately.',
+        'Sets the given fields; null restores a default. A new filter or pattern applies to messages that were never delivered, also those that wait behind another, but not to retries or to messages that the group has passed. A lower `max_attempts` applies to pending retries immediately.',
       ),
       method: 'PATCH',
       path: target.path,
@@ -156,9 +158,10 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
         const entry = await target.change(components, target.reference(params), change);
         checkRetries(request.warnings, entry);
         request.warnings.addAll(await checkGroupFilter(components, entry));
-        checkNewHold(request.warnings, entry);
+        const showsCounts = permits(principal, 'read', params.stream ?? params.super_stream);
+        request.warnings.addAll(changeWarnings(entry.settings, { ...entry, showsCounts }));
         const sources = groupSources(entry.settings, target.streamOf?.(target.reference(params)));
-        request.warnings.addDeadEnds(await checkRoutes(components, principal, sources));
+        request.warnings.addAll(await checkRoutes(components, principal, sources));
         const value = await target.entry.run(components, target.reference(params), entry);
         return hideSettings(principal, value);
       },
@@ -289,15 +292,6 @@ function deadMessageRoutes<Reference, Redrive, Query extends z.ZodObject>(
       },
     }),
   ];
-}
-
-function checkNewHold(warnings: Warnings, { holdsEarlierDead }: DeclaredGroup): void {
-  if (!holdsEarlierDead) return;
-  warnings.add(
-    'earlier_dead_messages_hold',
-    'on_failure',
-    'the group already has dead messages, which now hold back delivery although later messages may have run; discard them, or seek to the first one to replay in order',
-  );
 }
 
 function checkRetries(warnings: Warnings, { settings, outlastsMs }: DeclaredGroup): void {

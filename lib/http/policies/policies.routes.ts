@@ -17,6 +17,7 @@ import {
   withPolicies,
 } from '../../services/policies/change-policies.ts';
 import { checkUncoveredDeletions } from '../../services/policies/check-deletions.ts';
+import { checkPolicyStreams } from '../../services/policies/check-streams.ts';
 import { policyFields } from '../../services/policies/export-definitions.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
@@ -188,7 +189,10 @@ function setRoute({ kind, path, id, noun, permission }: Variant): Route {
       request.warnings.checkRollout(policy, rollout);
       const after = withPolicies(before, [policy]);
       request.warnings.addAll([await checkUncoveredDeletions(components, before, after)]);
-      request.warnings.addDeadEnds(await checkPolicyRoutes(components, principal, policy));
+      request.warnings.addAll(
+        await checkPolicyStreams(components, principal, { before, after, policy }),
+      );
+      request.warnings.addAll(await checkPolicyRoutes(components, principal, policy));
       return {
         created: !before.some(isPolicy(policy)),
         value: { ...policyFields(policy), rollout },
@@ -231,16 +235,16 @@ function deleteRoute({ kind, path, id, noun, permission }: Variant): Route {
     response: kind === 'policy' ? noContentOrWarnings(gone, onlyWarnings) : noContent(gone),
     errors: [...STORE_ERRORS, 'invalid_name', 'policy_not_found'],
     example: { query: 'if_exists=true' },
-    async handle({ components, params: { policy: name }, query, request }) {
+    async handle({ principal, components, params: { policy: name }, query, request }) {
       const remains = (one: Policy): boolean => !isPolicy({ kind, name })(one);
       const { before } = await changePolicies(components, (existing) => {
         const after = existing.filter(remains);
         if (after.length === existing.length && !query.if_exists) throw policyNotFound(name);
         return after;
       });
-      request.warnings.addAll([
-        await checkUncoveredDeletions(components, before, before.filter(remains)),
-      ]);
+      const after = before.filter(remains);
+      request.warnings.addAll([await checkUncoveredDeletions(components, before, after)]);
+      request.warnings.addAll(await checkPolicyStreams(components, principal, { before, after }));
     },
   });
 }

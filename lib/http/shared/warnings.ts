@@ -1,7 +1,6 @@
 /** Warnings about input that was accepted but probably does not do what the sender meant (SPEC IN20). */
 
 import * as z from 'zod';
-import { DEAD_END_CODE, type DeadEndWarning } from '../../core/dead-letters/dead-end-warnings.ts';
 import { parseGroup } from '../../core/groups/parse-group.ts';
 import { checkCacheSize } from '../../core/log/deduplication-warnings.ts';
 import { formatDuration } from '../../core/log/duration.ts';
@@ -110,8 +109,8 @@ export class Warnings {
     );
   }
 
-  addDeadEnds(deadEnds: readonly DeadEndWarning[]): void {
-    for (const { field, message } of deadEnds) this.add(DEAD_END_CODE, field, message);
+  addDeadEnds(deadEnds: readonly Warning[]): void {
+    this.addAll(deadEnds);
   }
 
   /** Also checks a policy's `definition`. */

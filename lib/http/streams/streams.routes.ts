@@ -12,6 +12,7 @@ import {
   setFencingToken,
   showFencingToken,
 } from '../../services/streams/change-stream.ts';
+import { checkStreamSettings } from '../../services/streams/check-settings.ts';
 import { declareStream } from '../../services/streams/declare-stream.ts';
 import type { StreamDescription } from '../../services/streams/describe-stream.ts';
 import { describeStream, listStreams } from '../../services/streams/describe-stream.ts';
@@ -79,9 +80,11 @@ export const streamRoutes: readonly Route[] = [
     response: upserted('stream', streamDescription),
     errors: [...STREAM_ERRORS, ...SETTING_ERRORS, 'settings_mismatch', 'name_taken'],
     mayBeMissing: true,
-    async handle({ components, request, params, body }) {
+    async handle({ principal, components, request, params, body }) {
       const { created, description } = await declareStream(components, params.stream, body);
       if (created) request.warnings.addAll([await checkStreamName(components, params.stream)]);
+      const declared = { principal, settings: body, isCreation: created };
+      request.warnings.addAll(await checkStreamSettings(components, description, declared));
       return { created, value: serializeDescription(description) };
     },
   }),
@@ -114,8 +117,12 @@ export const streamRoutes: readonly Route[] = [
     response: json('The updated stream.', streamDescription),
     errors: [...STREAM_ERRORS, ...SETTING_ERRORS, 'forbidden'],
     example: { body: '{"max_length_bytes":1073741824}' },
-    handle: async ({ components, params, body }) =>
-      serializeDescription(await changeStream(components, params.stream, body)),
+    async handle({ principal, components, request, params, body }) {
+      const description = await changeStream(components, params.stream, body);
+      const changed = { ...body, principal };
+      request.warnings.addAll(await checkStreamSettings(components, description, changed));
+      return serializeDescription(description);
+    },
   }),
   defineRoute({
     id: 'deleteStream',

@@ -6,6 +6,7 @@
 import { type Principal, permits, readsEverything } from '../../core/access/permission.ts';
 import {
   type DeadLetterSource,
+  namedDestination,
   policySources,
   policyTarget,
 } from '../../core/dead-letters/dead-end-sources.ts';
@@ -21,11 +22,15 @@ import { isDefaultExchange } from '../../core/dead-letters/target.ts';
 import { NOT_DELAYED } from '../../core/exchanges/compiled-exchange.ts';
 import { parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { RoutedHeaders } from '../../core/exchanges/headers-matcher.ts';
+import { deleteAfterMs } from '../../core/log/expiry.ts';
+import type { StreamName } from '../../core/log/ids.ts';
 import type { Definitions } from '../../core/policies/definitions.ts';
+import type { NamedStream } from '../../core/policies/matched-settings.ts';
 import {
   type ExistingResources,
   planDeadLetters,
 } from '../../core/policies/planned-dead-letters.ts';
+import type { PlannedStream } from '../../core/policies/planned-streams.ts';
 import type { Policy } from '../../core/policies/policy.ts';
 import { isQueueId } from '../../core/queues/queue.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
@@ -39,6 +44,7 @@ import {
 import { nameRouter } from '../exchanges/open-router.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { paced } from '../shared/paced.ts';
+import type { Sender } from './find-senders.ts';
 
 /** The distinct names that the sources of one declaration are checked for. */
 const NAMES_MAX = 32;
@@ -57,6 +63,7 @@ export async function checkRoutes(
   sources: readonly DeadLetterSource[],
 ): Promise<readonly DeadEndWarning[]> {
   if (sources.length === 0) return [];
+  components.recentSenders.forget();
   const named = new Set(sources.flatMap((source) => targetName(source) ?? []));
   const names = [...named].filter((name) => mayKnow(principal, name)).slice(0, NAMES_MAX);
   const checked = sources.filter((source) => {
@@ -72,7 +79,58 @@ export async function checkRoutes(
     const exchanges = await loadReachable(starts, (name, isWithinBound) =>
       isWithinBound(EXCHANGES_MAX.declaration) ? loadExchange(components, name) : UNKNOWN_EXCHANGE,
     );
-    return await warningsFor(components, checked, { kinds, exchanges });
+    const streams = new Set(checked.flatMap((source) => namedDestination(source) ?? []));
+    const expiring = await findExpiring(
+      components,
+      [...streams].filter((name) => kinds.get(name) === 'stream' && maySee(principal, { name })),
+    );
+    return await warningsFor(components, checked, { kinds, exchanges, expiring });
+  });
+}
+
+async function findExpiring(
+  { catalog }: Components,
+  streams: readonly string[],
+): Promise<Topology['expiring']> {
+  const entries = await inWaves(streams, (name) => catalog.load(name as StreamName));
+  return new Set(
+    entries.flatMap((entry) =>
+      entry && deleteAfterMs(entry.name, entry.settings) ? entry.name : [],
+    ),
+  );
+}
+
+interface ExpiringStreams {
+  /** For each stream, the field of the request that makes it expire. */
+  readonly fields: ReadonlyMap<string, string>;
+  /** Called only if there is such a stream. */
+  senders(): Promise<readonly Sender[]>;
+  /** The streams that the request gives a binding. */
+  readonly bound?: ReadonlySet<string>;
+}
+
+/** For a request that gives streams `delete_after`. Skips the senders that the principal may not see (SPEC A5, T21). */
+export function checkExpiringDestinations(
+  components: Components,
+  principal: Principal,
+  { fields, senders, bound }: ExpiringStreams,
+): Promise<readonly DeadEndWarning[]> {
+  return orNothing(async () => {
+    const expiring = new Set(fields.keys().filter((name) => !bound?.has(name)));
+    if (expiring.size === 0) return [];
+    const sources = (await senders()).flatMap(({ owner, source }): DeadLetterSource | [] => {
+      const name = namedDestination(source) ?? '';
+      return expiring.has(name) && maySee(principal, owner) ? { ...source, path: name } : [];
+    });
+    const kinds = new Map(expiring.values().map((name) => [name, 'stream'] as const));
+    const warnings = await warningsFor(components, sources, {
+      kinds,
+      exchanges: new Map(),
+      expiring,
+    });
+    return warnings
+      .filter(({ cause }) => cause === 'destination_expires')
+      .map((warning) => ({ ...warning, field: fields.get(warning.path) ?? warning.field }));
   });
 }
 
@@ -86,7 +144,7 @@ export async function checkPolicyRoutes(
   return await orNothing(async () => {
     const query = { prefix: '', startAfter: '', limit: POLICY_RESOURCES_MAX };
     const queues = (await components.catalog.list(query)).flatMap(({ name, settings }) =>
-      settings.queue && maySee(principal, name) ? { name, definition: settings.queue } : [],
+      settings.queue && maySee(principal, { name }) ? { name, definition: settings.queue } : [],
     );
     return await checkRoutes(components, principal, policySources(policy, queues));
   });
@@ -97,25 +155,25 @@ interface StoredResources extends ExistingResources {
   readonly superStreams: readonly SuperStreamEntry[];
 }
 
-/**
- * Takes the resources that the import has loaded, so it reads only the bindings of the exchanges that it reaches. A
- * resumed import has loaded none, and its first call made the check.
- */
+/** Takes the resources that the import has loaded, so it reads only the bindings of the exchanges that it reaches. */
 export function checkImportedRoutes(
   components: Components,
   definitions: Definitions,
-  existing: StoredResources | undefined,
+  {
+    existing,
+    streams,
+  }: { readonly existing: StoredResources; readonly streams: readonly PlannedStream[] },
 ): Promise<readonly DeadEndWarning[]> {
   return orNothing(async () => {
-    if (existing === undefined) return [];
     const routableSuperStreams = (await canRouteToSuperStreams(components))
       ? existing.superStreams
       : undefined;
     const planned = await paced(
       components.clock,
-      planDeadLetters(definitions, { ...existing, routableSuperStreams }),
+      planDeadLetters(definitions, { ...existing, routableSuperStreams }, streams),
     );
     if (planned === undefined) return [];
+    components.recentSenders.forget();
     const { sources, topology } = planned;
     const stored = new Map(existing.exchanges.map((entry) => [`${entry.name}`, entry]));
     const starts = sources.flatMap(({ target }) => target.exchange ?? []);
@@ -133,7 +191,7 @@ export function checkImportedRoutes(
   });
 }
 
-/** A queue's own bindings can be in any exchange, so they are read only if a warning depends on them. */
+/** The bindings of a queue or stream can be in any exchange, so they are read only if a warning depends on them. */
 async function warningsFor(
   components: Components,
   sources: readonly DeadLetterSource[],
@@ -141,7 +199,8 @@ async function warningsFor(
 ): Promise<readonly DeadEndWarning[]> {
   const warnings = await paced(components.clock, deadEndWarnings(sources, topology));
   const certain = warnings.filter(({ cause }) => cause !== 'own_key_unbound');
-  if (certain.length === warnings.length) return warnings;
+  const mayBeBound = warnings.some(({ cause }) => cause === 'destination_expires');
+  if (certain.length === warnings.length && !mayBeBound) return warnings;
   const exchanges = await withStoredBindings(components, topology.exchanges);
   if (exchanges === undefined) return certain;
   return await paced(components.clock, deadEndWarnings(sources, { ...topology, exchanges }));
@@ -187,8 +246,12 @@ function mayKnow(principal: Principal, name: string): boolean {
   );
 }
 
-function maySee(principal: Principal, queue: string): boolean {
-  return permits(principal, 'read', queue) || permits(principal, 'administrator');
+/** Whether the principal may know the settings of a queue or stream, and of its groups. */
+export function maySee(
+  principal: Principal,
+  { name, superStream }: Pick<NamedStream, 'name' | 'superStream'>,
+): boolean {
+  return permits(principal, 'read', superStream ?? name) || permits(principal, 'administrator');
 }
 
 async function loadKinds(

@@ -1,6 +1,7 @@
 /** Declares, changes and deletes groups (SPEC S1, T17). */
 import { HIDDEN_NAME, hiddenSettings } from '../../core/access/hidden-names.ts';
 import type { Principal } from '../../core/access/permission.ts';
+import type { GroupBefore } from '../../core/groups/change-warnings.ts';
 import { type GroupSettings, groupId, retryWindowMs } from '../../core/groups/group.ts';
 import { GROUP_DEFAULTS, groupDifference, groupFields } from '../../core/groups/parse-group.ts';
 import { retainsRetries } from '../../core/groups/retry-hold.ts';
@@ -27,8 +28,11 @@ export type GroupStart = Pick<StartRequest, 'position' | 'from'>;
 export interface DeclaredGroup extends GroupEntry {
   /** The stream's `max_age`, if the group's back-off can outlast it and so lose retries (SPEC S19). */
   readonly outlastsMs?: number;
-  /** The change turned on `on_failure: hold` while messages were dead (SPEC S25). */
-  readonly holdsEarlierDead?: boolean;
+}
+
+export interface ChangedGroup extends DeclaredGroup {
+  /** One element, or one for each partition. */
+  readonly before: readonly GroupBefore[];
 }
 
 export interface GroupDeclaration {
@@ -121,7 +125,7 @@ export async function changeGroup(
   components: Components,
   reference: GroupReference,
   { principal, superStream, change }: GroupChange,
-): Promise<DeclaredGroup> {
+): Promise<ChangedGroup> {
   const { groups } = components;
   return await retryOnConflict('group', async () => {
     const { entry, state, stream } = await loadGroup(components, reference);
@@ -138,8 +142,7 @@ export async function changeGroup(
     if (entry.push) await components.push.wake(entry.streamId).catch(afterWrite);
     if (settings.deadLetter) await scheduleCheck(components, reference);
     const changed = declared({ ...entry, settings, revision: entry.revision + 1 }, stream);
-    const startsHold = settings.onFailure === 'hold' && entry.settings.onFailure !== 'hold';
-    return { ...changed, holdsEarlierDead: startsHold && state.totals.dead > 0 };
+    return { ...changed, before: [{ settings: entry.settings, state }] };
   });
 }
 

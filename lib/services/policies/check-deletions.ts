@@ -1,5 +1,6 @@
 /** Warns of changes to policies that make existing streams expire, or expire sooner (SPEC T23). */
-import { deleteAfterMs } from '../../core/log/expiry.ts';
+
+import { matchedSettings } from '../../core/policies/matched-settings.ts';
 import { deletesStreams, type Policy, type PolicyMatcher } from '../../core/policies/policy.ts';
 import { quote } from '../../core/quote.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
@@ -8,14 +9,15 @@ import type { Components } from '../components.ts';
 import { afterWrite } from '../shared/log-error.ts';
 import { paced } from '../shared/paced.ts';
 import { withPolicies } from './change-policies.ts';
+import { expiresSooner } from './check-streams.ts';
 import type { Inventory } from './import-plan.ts';
-import { matchedSettings, matcherOf } from './match-policies.ts';
+import { matcherOf } from './match-policies.ts';
 
 const PAGE = 1_000;
 /** The search follows a rollout, which may have used most of the request's time. */
 const SEARCH_MS_MAX = 3_000;
 
-export interface DeletionWarning {
+interface DeletionWarning {
   readonly code: 'policy_deletes_streams';
   readonly field: string;
   readonly message: string;
@@ -78,9 +80,8 @@ function* expiringSooner(
 ): Generator<void, string[]> {
   const names: string[] = [];
   for (const entry of streams) {
-    const beforeMs = deleteAfterMs(entry.name, entry.settings) ?? Number.POSITIVE_INFINITY;
-    const afterMs = deleteAfterMs(entry.name, matchedSettings(match, entry));
-    if (afterMs !== undefined && afterMs < beforeMs) names.push(entry.name);
+    const { name, settings: before } = entry;
+    if (expiresSooner({ name, before, settings: matchedSettings(match, entry) })) names.push(name);
     yield;
   }
   return names;

@@ -1,15 +1,13 @@
 /** Plans the step that creates or changes a group of an import (SPEC POL7, POL8). */
 
 import { ANYONE } from '../../core/access/permission.ts';
+import { changeWarnings, type GroupBefore } from '../../core/groups/change-warnings.ts';
 import type { GroupSettings } from '../../core/groups/group.ts';
 import { groupFields } from '../../core/groups/parse-group.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import type { StreamName } from '../../core/log/ids.ts';
-import {
-  type Placement,
-  type PositionWarning,
-  placementWarnings,
-} from '../../core/log/position-warnings.ts';
+import { type Placement, placementWarnings } from '../../core/log/position-warnings.ts';
+import { type SettingWarning, withinEntry } from '../../core/log/setting-warnings.ts';
 import {
   chosenGroupFields,
   type GroupDefinition,
@@ -48,7 +46,11 @@ export function groupStep(
   const lacking = streams.filter((_, at) => existing[at] === undefined);
   const planStarts = () =>
     inWaves(lacking, (stream) => plannedStart(components, stream, definition));
-  const warnings: PositionWarning[] = [];
+  const warnings: SettingWarning[] = [];
+  const checkChange = ({ before }: { readonly before: readonly GroupBefore[] }): void => {
+    const found = changeWarnings(settings, { before, showsCounts: true });
+    warnings.push(...found.map((warning) => withinEntry(warning, definition)));
+  };
   const checkStart = (placements: readonly Placement[]): void => {
     warnings.push(...placementWarnings(`${definition.path}.start`, placements));
   };
@@ -64,6 +66,7 @@ export function groupStep(
       if ('group' in start) reported.dead_left_behind = totalLeftBehind(await planStarts());
     },
     async preview() {
+      if (differing) checkChange({ before: await loadBefore(components, existing) });
       if ('group' in start || start.position.kind === 'first') return;
       checkStart((await planStarts()).flatMap(({ placement }) => placement ?? []));
     },
@@ -71,14 +74,26 @@ export function groupStep(
       if (source.kind === 'stream') {
         const reference = { stream: source.name, group };
         if (isMissing) report(await declareGroup(components, reference, declaration));
-        else await changeGroup(components, reference, update);
+        else checkChange(await changeGroup(components, reference, update));
         return;
       }
       const reference = { superStream: source.name, group };
       if (isMissing) report(await declareSuperGroup(components, reference, declaration));
-      if (existing.some(Boolean)) await changeSuperGroup(components, reference, update);
+      if (existing.some(Boolean))
+        checkChange(await changeSuperGroup(components, reference, update));
     },
   };
+}
+
+async function loadBefore(
+  { groups }: Components,
+  existing: readonly (GroupEntry | undefined)[],
+): Promise<readonly GroupBefore[]> {
+  const found = await inWaves(
+    existing,
+    async (one) => one && (await groups.load(one.streamId, one.name)),
+  );
+  return found.flatMap((one) => (one ? { settings: one.entry.settings, state: one.state } : []));
 }
 
 /** Resolves the start of a group without creating it. Its stream need not exist yet. */

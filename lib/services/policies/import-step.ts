@@ -1,7 +1,7 @@
 /** The work that an import does for one entry, and how it is reported (SPEC POL7). */
 
 import { compareFields, type Fields } from '../../core/log/field-table.ts';
-import type { PositionWarning } from '../../core/log/position-warnings.ts';
+import type { SettingWarning } from '../../core/log/setting-warnings.ts';
 import type { Section } from '../../core/policies/definitions.ts';
 
 export interface DefinitionChange {
@@ -18,7 +18,7 @@ export interface DefinitionChange {
 export interface Step {
   readonly changes: readonly DefinitionChange[];
   /** Filled when the step runs or previews. */
-  readonly warnings?: readonly PositionWarning[];
+  readonly warnings?: readonly SettingWarning[];
   /** Throws if the step is impossible. Runs before the import changes anything. */
   check?(): Promise<void>;
   /** Replaces `run` in a dry run. */

@@ -1,17 +1,10 @@
 /** Gives new streams, queues and exchanges the policies that match them (SPEC POL6). */
 
 import { LRUCache } from 'lru-cache';
-import { isHiddenStream, type StreamName } from '../../core/log/ids.ts';
-import type { StreamSettings } from '../../core/log/settings.ts';
-import type { AppliedPolicy } from '../../core/policies/applied-policy.ts';
-import {
-  compilePolicies,
-  type Policy,
-  type PolicyMatcher,
-  queueKind,
-} from '../../core/policies/policy.ts';
-import { streamSettingsOf } from '../../core/queues/queue-settings.ts';
-import type { NewStreamEntry, StreamEntry } from '../../ports/catalog.ts';
+import type { StreamName } from '../../core/log/ids.ts';
+import { matchedSettings } from '../../core/policies/matched-settings.ts';
+import { compilePolicies, type Policy, type PolicyMatcher } from '../../core/policies/policy.ts';
+import type { NewStreamEntry } from '../../ports/catalog.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -34,24 +27,6 @@ export async function matcherOf(clock: Clock, policies: readonly Policy[]): Prom
   const matcher = matchers.get(key) ?? paced(clock, compilePolicies(policies));
   matchers.set(key, matcher);
   return await matcher;
-}
-
-/** Returns the same object if the stream or queue already has the right policy. */
-export function matchedSettings(
-  match: PolicyMatcher,
-  { name, settings, superStream }: Pick<StreamEntry, 'name' | 'settings' | 'superStream'>,
-): StreamSettings {
-  if (isHiddenStream(name)) return settings;
-  const { queue } = settings;
-  const matched = match(queue ? queueKind(queue.declared) : 'streams', name) ?? {};
-  const { delete_after: _, ...forPartitions } = matched;
-  const policy = superStream === undefined ? matched : forPartitions;
-  if (isSamePolicy(policy, (queue ?? settings).policy)) return settings;
-  return queue ? streamSettingsOf({ ...queue, policy }) : { ...settings, policy };
-}
-
-export function isSamePolicy(a: AppliedPolicy = {}, b: AppliedPolicy = {}): boolean {
-  return JSON.stringify(a) === JSON.stringify(b);
 }
 
 export async function createWithPolicy(

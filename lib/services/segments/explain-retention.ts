@@ -29,7 +29,9 @@ export function explainRetention(
     return { ...keptAs('no-limit', why), oldest };
   }
   if (oldest.state === 'active') {
-    const why = `the oldest segment, ${nameOf(oldest)}, is the active one: it ends when a publish opens the next`;
+    const bytes = formatSetting('segment_max_bytes', settings.segment_max_bytes);
+    const age = formatSetting('segment_max_age', settings.segment_max_age);
+    const why = `the oldest segment, ${nameOf(oldest)}, is the active one: it ends with the first publish after it has reached segment_max_bytes ${bytes} or segment_max_age ${age}`;
     return { ...keptAs('active', why), oldest };
   }
   const { first, end, bytesThrough, lastTimeMs } = oldest;

@@ -38,6 +38,8 @@ export interface StreamDescription extends Restorable {
       readonly source: SettingSource;
     };
   };
+  /** Parsed, and with the values of its policy. */
+  readonly storedSettings: StreamSettings;
   readonly first: Offset;
   readonly next: Offset;
   readonly messages: number;
@@ -72,6 +74,7 @@ export async function describeStream(
   ]);
   return {
     ...describeEntry(entry),
+    storedSettings: entry.settings,
     first: state.first,
     next: state.next,
     messages: state.next - state.first,

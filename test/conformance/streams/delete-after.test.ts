@@ -225,10 +225,12 @@ test('T23: a bare number gets a warning, or is refused below a second', async ()
   });
   expect(warned(await call(`PATCH ${S}`, { delete_after: 3_600 }))).toEqual([
     'duration_in_milliseconds delete_after',
+    'deleted_within_idempotency_window delete_after',
   ]);
   const policy = { pattern: '^x', definition: { 'delete-after': 3_600 } };
   expect(warned(await call('PUT /v1/policies/p', policy))).toEqual([
     'duration_in_milliseconds definition.delete-after',
+    'deleted_within_idempotency_window definition.delete-after',
   ]);
 });
 

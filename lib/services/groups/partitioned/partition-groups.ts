@@ -17,7 +17,7 @@ import { inWaves } from '../../shared/in-waves.ts';
 import { afterWrite, LogError, superStreamNotFound } from '../../shared/log-error.ts';
 import { loadSuperStream } from '../../super-streams/super-streams.ts';
 import type { DeclareRequest, GroupChange, GroupDeclaration } from '../declare-group.ts';
-import { changeGroup, type DeclaredGroup, declareGroup, deleteGroup } from '../declare-group.ts';
+import { type ChangedGroup, changeGroup, declareGroup, deleteGroup } from '../declare-group.ts';
 import { totalLeftBehind } from '../group-start.ts';
 import type { GroupReference, LoadedGroup } from '../load-group.ts';
 import { loadGroup, readGroup, withCorrectedTimes } from '../load-group.ts';
@@ -125,7 +125,7 @@ export async function changeSuperGroup(
   components: Components,
   reference: SuperGroupReference,
   request: GroupChange,
-): Promise<DeclaredGroup> {
+): Promise<ChangedGroup> {
   const { all, first } = await requireWholeGroup(components, reference);
   const { superStream } = reference;
   // One partition must not refuse a change that another has taken.
@@ -137,7 +137,7 @@ export async function changeSuperGroup(
   const others = await inWaves(all.slice(1), (one) =>
     changeGroup(components, one.reference, { principal: ANYONE, change: () => entry.settings }),
   ).catch(afterWrite);
-  return { ...entry, holdsEarlierDead: [entry, ...others].some((one) => one.holdsEarlierDead) };
+  return { ...entry, before: [entry, ...others].flatMap(({ before }) => before) };
 }
 
 /** Returns false if no partition had the group. */

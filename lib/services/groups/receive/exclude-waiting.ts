@@ -1,5 +1,6 @@
 /** Applies a changed filter to the messages that were never delivered, when a claim would take them (SPEC F9). */
 import type { GroupChange } from '../../../core/groups/group-change.ts';
+import type { GroupView } from '../../../core/groups/group-view.ts';
 import { neverDelivered, planExclusion } from '../../../core/groups/never-delivered.ts';
 import {
   common,
@@ -13,17 +14,24 @@ import type { StoredChunk } from '../../../ports/log-store.ts';
 import { LostMessages, noneIfCorrupt } from '../../../ports/store-error.ts';
 import type { Components } from '../../components.ts';
 import { keyRunsOf } from '../../fairness/scan-keys.ts';
+import type { Scan } from '../../read/scan-page.ts';
+import type { LoadedGroup } from '../load-group.ts';
 import { groupScan, readUnlessLost } from './collect-messages.ts';
-import type { TakeContext } from './take-messages.ts';
 
 /** One excluded message is a sign of more. Without a look ahead, claims of one message would spend a write on each. */
 const LOOK_AHEAD_MESSAGES = 1_024;
 const LOOK_AHEAD_BYTES = 1024 * 1024;
 
+interface Receiving {
+  readonly loaded: LoadedGroup;
+  readonly view: GroupView;
+  readonly scheduling: Pick<Scan, 'takeTurn' | 'signal'>;
+}
+
 /** `chosen` has the messages that the claim would take. Returns undefined, without a read, if it may take them all. */
 export async function planExcluded(
   dependencies: Pick<Components, 'log' | 'clock'>,
-  { loaded, view, scheduling }: Pick<TakeContext, 'loaded' | 'view' | 'scheduling'>,
+  { loaded, view, scheduling }: Receiving,
   chosen: readonly StoredChunk[],
 ): Promise<GroupChange | undefined> {
   const matches = groupScan(dependencies, view.settings, scheduling)?.matches;

@@ -1,0 +1,121 @@
+/** The warnings about stream settings that come from a policy or a definitions document (SPEC T3, T21). */
+import { isHiddenStream } from '../log/ids.ts';
+import {
+  creationWarnings,
+  type SettingWarning,
+  SMALL_LIMIT_CODE,
+  type StreamWarning,
+  streamWarnings,
+  warningsCausedBy,
+  withinEntry,
+} from '../log/setting-warnings.ts';
+import { STREAM_FIELDS } from '../log/settings.ts';
+import { QUEUE_FIELDS } from '../queues/queue-settings.ts';
+import { quote } from '../quote.ts';
+import { settingSource } from './applied-policy.ts';
+import type { Definitions } from './definitions.ts';
+import type { NamedStream } from './matched-settings.ts';
+import type { PlannedStream } from './planned-streams.ts';
+import { type Policy, policyValues, settingName } from './policy.ts';
+
+/** Whether the policy can have a part in a warning about a stream. */
+export function mayCauseWarnings(policy: Policy): boolean {
+  const values = policyValues(policy);
+  return (
+    policy.kind === 'policy' &&
+    /all|streams/.test(policy.apply_to) &&
+    Object.keys(STREAM_FIELDS).some((name) => name !== 'max_age' && values[name] !== undefined)
+  );
+}
+
+/** `streams` have the policy's values already. Yields after each. One stream stands for all that have its warning. */
+export function* policyWarnings(
+  policy: Policy,
+  streams: Iterable<NamedStream>,
+): Generator<void, SettingWarning[]> {
+  if (!mayCauseWarnings(policy)) return [];
+  const found = new Map<string, StreamWarning>();
+  let hasStreams = false;
+  for (const stream of streams) {
+    yield;
+    if (!isGovernedBy(policy, stream)) continue;
+    hasStreams = true;
+    for (const warning of warningsCausedBy(stream.settings, settingsFrom(policy, stream))) {
+      const message = `for the stream ${quote(stream.name)}: ${warning.message}`;
+      if (!found.has(warning.field)) found.set(warning.field, { ...warning, message });
+    }
+  }
+  // Small limits are usual for queues, so they are judged by the streams that the policy has, or is meant for.
+  const judgesLimits = !hasStreams && isMeantForStreams(policy);
+  for (const warning of streamWarnings(policyValues(policy)))
+    if (warning.code !== SMALL_LIMIT_CODE || judgesLimits) found.set(warning.field, warning);
+  return [...found.values()].map(({ code, field, causes, message }) => ({
+    code,
+    field: keyPath(policy, causes) ?? field,
+    message,
+  }));
+}
+
+/** The field of the first of these settings that the policy has, as it was written. */
+export function keyPath({ definition }: Policy, names: readonly string[]): string | undefined {
+  const keys = Object.keys(definition);
+  const [key] = names.flatMap((name) => keys.filter((one) => settingName(one) === name));
+  return key && `definition.${key}`;
+}
+
+function isGovernedBy(policy: Policy, { name, settings }: NamedStream): boolean {
+  if (settings.queue || isHiddenStream(name)) return false;
+  return Object.values(settings.policy ?? {}).some(({ source }) => source === sourceOf(policy));
+}
+
+/** The settings of the stream in which the policy's value wins. */
+export function settingsFrom(policy: Policy, { settings }: NamedStream): readonly string[] {
+  const declared: Readonly<Record<string, unknown>> = settings;
+  return Object.keys(settings.policy ?? {}).filter(
+    (name) => settingSource(name, declared[name], settings.policy) === sourceOf(policy),
+  );
+}
+
+function sourceOf({ kind, name }: Policy): string {
+  return `${kind}:${name}`;
+}
+
+function isMeantForStreams({ apply_to: applyTo, definition }: Policy): boolean {
+  if (!/all|queues/.test(applyTo)) return true;
+  return Object.keys(definition)
+    .map(settingName)
+    .some((name) => name in STREAM_FIELDS && !(name in QUEUE_FIELDS));
+}
+
+/** Yields after each stream. */
+export function* definitionWarnings(
+  { policies }: Definitions,
+  streams: readonly PlannedStream[],
+): Generator<void, SettingWarning[]> {
+  const warnings: SettingWarning[] = [];
+  const byPolicy = Map.groupBy(
+    streams,
+    ({ settings }) => Object.values(settings.policy ?? {})[0]?.source,
+  );
+  for (const policy of policies) {
+    const found = yield* policyWarnings(policy, byPolicy.get(`policy:${policy.name}`) ?? []);
+    for (const { code, field, message } of found)
+      warnings.push({
+        code,
+        field: `policies.${policy.name}.${field}`,
+        message: `policy ${quote(policy.name)}: ${message}`,
+      });
+  }
+  for (const { entry, settings, before } of streams) {
+    if (entry === undefined) continue;
+    // The document's own policies have been judged above.
+    const isJudged = policies.some((policy) => isGovernedBy(policy, { ...entry, settings }));
+    const found =
+      before || isJudged
+        ? warningsCausedBy(settings, Object.keys(settings))
+        : creationWarnings(settings);
+    warnings.push(...found.map((warning) => withinEntry(warning, entry)));
+    yield;
+  }
+  return warnings;
+}

@@ -1,0 +1,58 @@
+/** The warnings about the settings that a request has given to a stream or super stream (SPEC T3, T21). */
+import type { Principal } from '../../core/access/permission.ts';
+import { deleteAfterMs } from '../../core/log/expiry.ts';
+import {
+  creationWarnings,
+  type SettingWarning,
+  warningsCausedBy,
+} from '../../core/log/setting-warnings.ts';
+import type { SettingName, StreamSettings } from '../../core/log/settings.ts';
+import { partitionName, type SuperStreamName } from '../../core/super-streams/super-stream.ts';
+import type { Components } from '../components.ts';
+import { checkExpiringDestinations } from '../dead-letters/check-routes.ts';
+import type { StreamDescription } from './describe-stream.ts';
+
+/** A declaration or an update that has taken effect. */
+export interface SettingsRequest {
+  readonly settings?: StreamSettings | undefined;
+  readonly reset?: readonly SettingName[];
+  /** Set for a declaration. */
+  readonly isCreation?: boolean;
+}
+
+export async function checkStreamSettings(
+  components: Components,
+  { name, storedSettings: settings }: StreamDescription,
+  request: SettingsRequest & { readonly principal: Principal },
+): Promise<readonly SettingWarning[]> {
+  const warnings = warningsOf(settings, request);
+  // A redeclaration changes nothing, and an application may send one for each use of a stream.
+  const mayBeSecond = request.isCreation ?? request.settings?.delete_after !== undefined;
+  if (!mayBeSecond || deleteAfterMs(name, settings) === undefined) return warnings;
+  const destinations = await checkExpiringDestinations(components, request.principal, {
+    fields: new Map([[name, 'delete_after']]),
+    senders: () => components.recentSenders.find(components),
+  });
+  return [...warnings, ...destinations];
+}
+
+/** The first partition has the super stream's settings and its policy. A failed lookup must not fail the request. */
+export async function checkSuperStreamSettings(
+  { catalog }: Components,
+  name: SuperStreamName,
+  request: SettingsRequest,
+): Promise<readonly SettingWarning[]> {
+  if (!request.isCreation && namesIn(request).length === 0) return [];
+  const first = await catalog.load(partitionName(name, 0)).catch(() => undefined);
+  return first ? warningsOf(first.settings, request) : [];
+}
+
+function warningsOf(settings: StreamSettings, request: SettingsRequest): readonly SettingWarning[] {
+  return request.isCreation
+    ? creationWarnings(settings)
+    : warningsCausedBy(settings, namesIn(request));
+}
+
+function namesIn({ settings = {}, reset = [] }: SettingsRequest): readonly string[] {
+  return [...Object.keys(settings), ...reset];
+}
