@@ -14,10 +14,20 @@ export interface Case {
   readonly row: Row;
 }
 
+/** Groups in which messages that have passed the filter wait for their first delivery (SPEC F9). */
+const REFILTERED: readonly Row[] = [
+  { ordering: 'key', on_failure: 'hold' },
+  { ordering: 'stream' },
+  { max_in_flight_per_key: 1 },
+].flatMap((settings) =>
+  SOURCES.group.consumers.map((consumer) => ({ ...settings, consumer, refilters: true })),
+);
+
 export function casesOf(seed: number): Case[] {
   return Object.keys(SOURCES).flatMap((kind) => {
     // Few drawn rows are plain enough for joint claims and cached snapshots.
     const rows = [{ consumer: 'http' }, ...pairwiseRows(SPACES[kind], createChance(seed, kind))];
+    if (kind === 'group') rows.push(...REFILTERED);
     return rows.flatMap((row, index) =>
       ['embedded', 'aws'].map((store) => ({
         name: `${seed}-${kind}-${index}-${store}`,

@@ -18,6 +18,8 @@ const RARE = [
   '13-queue-8-aws',
   // Stream order becomes key order during a push call that fails.
   '10-group-7-embedded',
+  // A filter excludes a message that waits behind a held key.
+  '2-group-15-aws',
 ];
 
 if (REPLAYED) {

@@ -11,7 +11,7 @@ import { CONSUMERS, type Context } from './consumers.ts';
 import { DELAY_MS, idsOf, Ledger } from './ledger.ts';
 import { pick, type Row } from './pairwise.ts';
 import type { Server } from './server.ts';
-import { changesOf, SOURCES, type SourceKind } from './settings.ts';
+import { changesOf, SELECTIONS, SOURCES, type SourceKind } from './settings.ts';
 
 const ROUNDS = 6;
 const OPERATIONS_MAX = 14;
@@ -35,6 +35,8 @@ export class Run implements Context {
   #declared: Row = {};
   #stopConsumer: (() => Promise<unknown>) | undefined;
   #published = 0;
+  /** The case changes the group's selection often, while messages wait. */
+  #refilters = false;
   /** The ids in the dead-letter queue, by offset. */
   #deadLetters = new Map<number, string>();
   /** The offsets of the dead messages that a group has kept. */
@@ -57,7 +59,8 @@ export class Run implements Context {
     this.#failures.push(error);
   };
 
-  async play({ consumer, ...settings }: Row): Promise<void> {
+  async play({ consumer, refilters = false, ...settings }: Row): Promise<void> {
+    this.#refilters = refilters;
     await ok(this.server, `PUT ${DEAD_QUEUE}`);
     await ok(this.server, 'PUT /v1/exchanges/dead', { type: 'fanout' });
     await routeToQueues(this.server, 'dead', { failed: '' });
@@ -94,6 +97,8 @@ export class Run implements Context {
     const replace = () => this.switchTo(pick(this.chance, [...this.#source.consumers, undefined]));
     const change = () =>
       this.#configure('PATCH', pick(this.chance, changesOf(this.kind, this.#declared)));
+    const refilter = () => this.#configure('PATCH', pick(this.chance, SELECTIONS));
+    if (this.#refilters) return [publish, publish, publish, redrive, refilter, refilter];
     return [
       publish,
       publish,

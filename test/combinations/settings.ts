@@ -40,6 +40,12 @@ const SAMPLES = {
   routing_key_globs: [['eu.*']],
 };
 
+/** Changes that narrow or widen what a group selects. */
+export const SELECTIONS: readonly Row[] = [
+  { filter: SAMPLES.filter[0], routing_key_globs: SAMPLES.routing_key_globs[0] },
+  { filter: null, routing_key_globs: null },
+];
+
 /** Values other than the default, small enough for a short run to reach them. */
 function samplesOf({ type: { shape }, default: unset }: Field, path: string): unknown[] {
   if (path in SAMPLES) return SAMPLES[path];
