@@ -25,6 +25,10 @@ export interface BatchOptions {
   readonly firstId?: number;
   /** Fences publishers with the same name and a lower epoch (SPEC D11). */
   readonly epoch?: number;
+  /** For a named publisher of a stream or super stream: another stream has accepted the messages, so none is a duplicate by value. */
+  readonly copied?: boolean;
+  /** For a named publisher of a stream or super stream, with no messages: raises its highest id to this value. */
+  readonly skipThrough?: number;
   /** Identifies the whole call, of any size: a later call with this key stores nothing. Its messages cannot have their own. */
   readonly idempotencyKey?: string | number;
   /** Rejects the call with its reason. Messages that have been sent may still be stored. */
@@ -66,12 +70,19 @@ export async function publishRequest<Result>(
   const given = [messages].flat();
   const prepared = given.map((one, index) => withId(prepareMessage(one, warn), index, options));
   const { entries, requestKey } = placeKey(prepared, options);
-  const { publisher, epoch } = options;
+  const { publisher, epoch, copied, skipThrough } = options;
   const { isRepeatable, pause } = retryRules(entries, options);
   const signal = signalOf(options, tools.signal);
   const call = {
     path: `${path}/messages`,
-    query: { publisher, epoch, idempotency_key: requestKey, ...query },
+    query: {
+      publisher,
+      epoch,
+      copied,
+      skip_through: skipThrough,
+      idempotency_key: requestKey,
+      ...query,
+    },
     entries,
     signal,
   };

@@ -159,9 +159,9 @@ test('CP2: a batch that is too large for only one partition is split', async () 
   expect(await copyDeduplicated('skewed', messages)).toEqual({
     code: 0,
     err: '',
-    out: '149 copied, 1 skipped by the destination as a duplicate, at offset 150 of 150',
+    out: '150 copied, at offset 150 of 150',
   });
-  expect([(await all('skewed-0')).length, (await all('skewed-1')).length]).toEqual([147, 2]);
+  expect([(await all('skewed-0')).length, (await all('skewed-1')).length]).toEqual([147, 3]);
 });
 
 test('CP3: it suggests no --from that would double messages', async () => {
@@ -288,14 +288,18 @@ test.for([
   [100, 10, '--from 7'],
   [100, 5, '--from 5'],
   [150, 10, 'to a new destination'],
-])('CP3: a copy from restore %i at offset %i goes on with "%s"', ([restoredAt, next, advice]) => {
-  const restores = [
-    { at: 100, next: 3 },
-    { at: 200, next: 7 },
-  ];
-  const info = { name: 'back', stream_id: 'id', restores };
-  expect(() => requireOrigin(info, { streamId: 'id', restoredAt }, next)).toThrow(advice);
-});
+])(
+  'CP3: a copy from restore %i that is complete below %i goes on with "%s"',
+  ([restoredAt, next, advice]) => {
+    const restores = [
+      { at: 100, next: 3 },
+      { at: 200, next: 7 },
+    ];
+    const info = { name: 'back', stream_id: 'id', restores };
+    const reached = { complete: next, stored: 10 };
+    expect(() => requireOrigin(info, { streamId: 'id', restoredAt }, reached)).toThrow(advice);
+  },
+);
 
 test('CP1: each service gets only its own credentials', { timeout: 60_000 }, async () => {
   await using other = await startServer({ env: TOKEN_SETTINGS });

@@ -27,6 +27,11 @@ export function earlierSources(message: Message): readonly string[] {
   return typeof via === 'string' ? via.split(' ') : [];
 }
 
+/** The headers of a line that {@link batchesOf} has made. */
+export function headersTextOf({ message: { headers } }: Line): string {
+  return headers instanceof JsonText ? headers.text : '{}';
+}
+
 /** Each line's number is its source offset. */
 export function* batchesOf(messages: Iterable<Message>, stamp: Stamp): Generator<Line[]> {
   let batch: Line[] = [];
@@ -58,7 +63,7 @@ function outgoing(
   };
 }
 
-/** Works on the text, so that numbers keep their precision. A copy of a copy keeps the first time. */
+/** Works on the text, so that numbers keep their precision and HTTP headers their marks. A copy of a copy keeps the first time. */
 function headersOf(message: Message, { copyId, sourceId }: Stamp): string {
   const { headersText, offset, timestamp } = message;
   const via = JSON.stringify([...new Set([...earlierSources(message), sourceId])].join(' '));
@@ -70,10 +75,7 @@ function headersOf(message: Message, { copyId, sourceId }: Stamp): string {
   }
   const bytes = Buffer.from(headersText);
   const kept = scanFields(bytes, 0).filter(({ name }) => !REPLACED_HEADERS.includes(name));
-  const fields = kept.map(
-    ({ name, value }) =>
-      `${JSON.stringify(name)}:${bytes.toString('utf8', value.start, value.end)}`,
-  );
+  const fields = kept.map(({ nameStart, value }) => bytes.toString('utf8', nameStart, value.end));
   if (!kept.some(({ name }) => name === TIME_HEADER)) fields.push(time);
   return `{${fields.join(',')},${place}}`;
 }

@@ -1,10 +1,13 @@
 /** Appends a copy's batches so that each message is stored once, also after a lost response or a failed partition (SPEC CP2). */
 import { ClientError } from '../../client/client-error.ts';
+import type { Stream } from '../../client/stream.ts';
+import type { SuperStream } from '../../client/super-stream.ts';
 import { quote } from '../../core/quote.ts';
 import { MESSAGES_PER_REQUEST_MAX } from '../../wire/request-limits.ts';
 import { type Line, LineError, type Totals, Upload } from '../shared/upload.ts';
 import { type Destination, loadRecords } from './destination.ts';
-import { type Records, storedBelow } from './progress.ts';
+import { isOlderServer, requireAllStored, warnOfLostHeaders } from './older-destination.ts';
+import { latestRecord, type Records, storedBelow } from './progress.ts';
 
 /** Each partition checks these for itself, if it deduplicates. */
 const CONTENT_CODES: readonly string[] = ['too_many_messages', 'invalid_request'];
@@ -14,9 +17,19 @@ export type Attempt = <Result>(work: () => Promise<Result>) => Promise<Result>;
 
 interface WriterOptions {
   readonly copyId: string;
-  readonly publisher: string;
   readonly records: Records;
   readonly attempt: Attempt;
+  /** Prints each warning once. */
+  readonly warn: (message: string) => void;
+}
+
+/** The record that holds the highest source offset which is known to be stored or passed over. */
+interface LatestRecord {
+  readonly partition: number;
+  readonly publisher: string;
+  /** -1 if there is no record. */
+  readonly offset: number;
+  readonly epoch: number;
 }
 
 export class CopyWriter {
@@ -25,16 +38,27 @@ export class CopyWriter {
   readonly #upload = new Upload((lines) => this.#send(lines), MESSAGES_PER_REQUEST_MAX);
   #records: Records;
   #duplicates = 0;
-  /** The highest source offset that is known to be stored, or -1. */
-  #latest: { readonly partition: number; readonly offset: number };
+  #latest: LatestRecord;
+  #publisher = '';
+  /** The destination has refused a parameter of copies. */
+  #isOlder = false;
 
   constructor(destination: Destination, options: WriterOptions) {
     const { records } = options;
-    const offset = storedBelow(records) - 1;
+    const latest = latestRecord(records);
     this.#destination = destination;
     this.#options = options;
     this.#records = records;
-    this.#latest = { partition: records.findIndex((one) => one?.publishing_id === offset), offset };
+    this.#latest = {
+      partition: latest ? records.indexOf(latest) : -1,
+      publisher: latest?.name ?? '',
+      offset: latest?.publishing_id ?? -1,
+      epoch: latest?.epoch ?? 0,
+    };
+  }
+
+  get hasProgress(): boolean {
+    return this.#latest.offset >= 0;
   }
 
   get totals(): Totals {
@@ -42,7 +66,8 @@ export class CopyWriter {
     return { ...totals, stored: totals.stored - this.#duplicates, duplicates: this.#duplicates };
   }
 
-  async write(batch: readonly Line[]): Promise<void> {
+  async write(batch: readonly Line[], publisher: string): Promise<void> {
+    this.#publisher = publisher;
     const lines = this.#missing(batch);
     // A request of one message records that the ones before it have reached all their partitions.
     const parts =
@@ -62,6 +87,29 @@ export class CopyWriter {
     }
   }
 
+  /** Records that every selected message up to this offset is stored. An older destination cannot. */
+  async passOver(offset: number, publisher: string): Promise<void> {
+    if (offset <= this.#latest.offset || this.#isOlder) return;
+    // A stream's progress needs no epoch, and a higher one would fence a slower run.
+    const epoch = this.#destination.partitions.length > 1 ? offset : this.#latest.epoch;
+    try {
+      await this.#options.attempt(async () => {
+        await this.#requireProgress();
+        await this.#target.publish([], { publisher, epoch, skipThrough: offset });
+      });
+      this.#latest = { partition: 0, publisher, offset, epoch };
+    } catch (error) {
+      const isOvertaken = error instanceof ClientError && error.code === 'publisher_fenced';
+      this.#isOlder = isOlderServer(error);
+      if (!(isOvertaken || this.#isOlder)) throw error;
+    }
+  }
+
+  get #target(): Stream | SuperStream {
+    const { client, name, isSuperStream } = this.#destination;
+    return isSuperStream ? client.superStream(name) : client.stream(name);
+  }
+
   /** The service would skip the others too, but would count them as duplicates. */
   #missing(lines: readonly Line[]): readonly Line[] {
     const end = storedBelow(this.#records);
@@ -79,31 +127,46 @@ export class CopyWriter {
     // If only some partitions refuse, the rest is sent alone. Refused as a whole, it is then split by the upload.
     const sendMissing = async (): Promise<boolean> => {
       await this.#requireProgress();
-      if (wasSent) this.#records = await loadRecords(this.#destination, copyId, true);
+      if (wasSent) this.#records = (await loadRecords(this.#destination, copyId, true)).records;
       wasSent = true;
       return await this.#publish(this.#missing(lines));
     };
     while (!isStored) isStored = await attempt(sendMissing);
     const last = lines.at(-1);
-    if (last)
-      this.#latest = { partition: this.#destination.partitionOf(last), offset: last.number };
+    if (last) {
+      const partition = this.#destination.partitionOf(last);
+      this.#latest = {
+        ...this.#latest,
+        partition,
+        publisher: this.#publisher,
+        offset: last.number,
+      };
+    }
     return { stored: lines.length };
   }
 
   /** Returns false if some partitions stored their messages, and one refused the content of its own. */
   async #publish(lines: readonly Line[]): Promise<boolean> {
-    const { client, name, isSuperStream } = this.#destination;
     const [first] = lines;
     if (first === undefined) return true;
-    const target = isSuperStream ? client.superStream(name) : client.stream(name);
+    if (this.#isOlder) {
+      await requireAllStored(this.#destination, lines);
+      warnOfLostHeaders(lines, this.#options.warn);
+    }
+    const epoch = first.number;
     try {
-      const result = await target.publish(
+      const result = await this.#target.publish(
         lines.map(({ message }) => message),
-        { publisher: this.#options.publisher, epoch: first.number },
+        { publisher: this.#publisher, epoch, ...(!this.#isOlder && { copied: true }) },
       );
       this.#countDuplicates([result].flat());
+      this.#latest = { ...this.#latest, epoch };
       return true;
     } catch (error) {
+      if (isOlderServer(error) && !this.#isOlder) {
+        this.#isOlder = true;
+        return await this.#publish(lines);
+      }
       if (!(error instanceof ClientError && CONTENT_CODES.includes(error.code))) throw error;
       const { partitions } = error.details;
       if (!Array.isArray(partitions)) throw error;
@@ -123,7 +186,7 @@ export class CopyWriter {
     if (stream === undefined) return;
     const record = await client
       .stream(stream)
-      .describePublisher(this.#options.publisher)
+      .describePublisher(this.#latest.publisher)
       .catch((error: unknown): undefined => {
         if (!(error instanceof ClientError && error.code === 'publisher_not_found')) throw error;
       });

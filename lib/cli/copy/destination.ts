@@ -10,7 +10,7 @@ import { collect, loadEach } from '../../health/loading.ts';
 import { actualKind } from '../shared/advice.ts';
 import type { Line } from '../shared/upload.ts';
 import { ID_HEADER, OFFSET_HEADER } from './copied-message.ts';
-import { publisherPrefix, type Records } from './progress.ts';
+import { latestRecord, publisherPrefix, type Records } from './progress.ts';
 
 /** The service's own publishers can take some of the places without being listed. */
 const CROWDED_PUBLISHERS_MIN = PUBLISHERS_PER_STREAM_MAX - 16;
@@ -79,22 +79,31 @@ async function openSuperStream(client: Client, name: string): Promise<Destinatio
   };
 }
 
+interface Publishers {
+  /** The progress of this copy. */
+  readonly records: Records;
+  /** The publishers of all partitions, including those of other copies. */
+  readonly publishers: readonly PublisherInfo[];
+}
+
 /** Throws if a record is missing because it was evicted. */
 export async function loadRecords(
   { client, partitions }: Destination,
   copyId: string,
   assumeNew = false,
-): Promise<Records> {
+): Promise<Publishers> {
   const records = new Map<Partition, PublisherInfo>();
+  const publishers: PublisherInfo[] = [];
   await loadEach(partitions, undefined, async (partition) => {
     const all = await collect(client.stream(partition.stream).publishers());
-    const own = all.find(({ name }) => name.startsWith(publisherPrefix(copyId)));
+    publishers.push(...all);
+    const own = latestRecord(all.filter(({ name }) => name.startsWith(publisherPrefix(copyId))));
     if (own !== undefined) records.set(partition, own);
     // Nothing but eviction removes a record, so a list that is not full has never lost one.
     else if (all.length >= CROWDED_PUBLISHERS_MIN)
       await requireNew(client, partition, { copyId, assumeNew });
   });
-  return partitions.map((partition) => records.get(partition));
+  return { records: partitions.map((partition) => records.get(partition)), publishers };
 }
 
 async function requireNew(

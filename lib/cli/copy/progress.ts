@@ -1,6 +1,6 @@
 /**
  * A copy keeps its progress in the destination's publisher records, which are committed with the messages (SPEC CP2).
- * A publishing id is a source offset. The epoch is the first offset of a request, below which every partition is complete.
+ * A publishing id is a source offset, stored or passed over. The epoch is the first offset of a request, below which every partition is complete.
  */
 import { createHash } from 'node:crypto';
 import type { ReadOptions } from '../../client/read.ts';
@@ -14,7 +14,7 @@ export type Selection = Pick<
 /** The history that a copy's offsets refer to. */
 export interface Origin {
   readonly streamId: string;
-  /** The time of the source's last restore, or 0. */
+  /** The time of the source's last restore when the messages were read, or 0. */
   readonly restoredAt: number;
   /** Where a limit counts from. Only a copy with a limit has it. */
   readonly start?: number;
@@ -75,8 +75,32 @@ export function originOf(publisher: string): Origin {
   return { streamId, restoredAt: Number(restoredAt), ...(start && { start: Number(start) }) };
 }
 
+/** Whether a copy of this incarnation of a stream has that publisher. */
+export function isCopyOf(publisher: string, streamId: string): boolean {
+  return /^copy\.[0-9a-f]{16}\./.test(publisher) && originOf(publisher).streamId === streamId;
+}
+
+/** A copy that has continued across a restore of its source has a record for each name. Ids increase across them. */
+export function latestRecord(records: Records): PublisherInfo | undefined {
+  return records.reduce(
+    (latest, record) =>
+      (record?.publishing_id ?? -1) > (latest?.publishing_id ?? -1) ? record : latest,
+    undefined,
+  );
+}
+
+/** The two offsets differ only while the partitions of a super stream do. */
+export interface Reached {
+  readonly complete: number;
+  readonly stored: number;
+}
+
+export function reachedBy(records: Records): Reached {
+  return { complete: completeBelow(records), stored: storedBelow(records) };
+}
+
 /** Every selected message below this offset is stored. */
-export function completeBelow(records: Records): number {
+function completeBelow(records: Records): number {
   const ends = records.map((record) => {
     if (record === undefined) return 0;
     const { publishing_id: id, epoch = 0 } = record;

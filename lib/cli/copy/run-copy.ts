@@ -1,12 +1,14 @@
 /** Finds where a copy stands, and moves the remaining messages (SPEC CP1-CP3). */
-import type { Stream } from '../../client/connect.ts';
+import type { Stream, StreamInfo } from '../../client/connect.ts';
 import type { Message } from '../../client/message.ts';
 import { lasting, RETRY_DEFAULTS, type Retrying, retried } from '../../client/retry.ts';
 import { systemTimer } from '../../client/timer.ts';
+import { quote } from '../../core/quote.ts';
 import { isRelativeStart } from '../../wire/relative-start.ts';
 import { UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { batchesOf, earlierSources } from './copied-message.ts';
+import { holdWarning, otherCopyWarning } from './copy-warnings.ts';
 import { CopyWriter } from './copy-writer.ts';
 import {
   type Destination,
@@ -16,12 +18,13 @@ import {
 } from './destination.ts';
 import { explainDestination } from './destination-service.ts';
 import {
-  completeBelow,
   copyIdOf,
+  latestRecord,
   type Origin,
   originOf,
   publisherOf,
   type Records,
+  reachedBy,
   type Selection,
 } from './progress.ts';
 import { checkedPages, currentOrigin, requireOrigin, resolveStart } from './source.ts';
@@ -53,6 +56,7 @@ interface CopyPlan {
   readonly records: Records;
   readonly origin: Origin;
   readonly from: number;
+  readonly warnings: readonly string[];
 }
 
 /** Yields after each page. */
@@ -61,31 +65,43 @@ export async function* runCopy(request: CopyRequest): AsyncGenerator<CopyProgres
   const limited = retryingOf(target.context, RETRY_DEFAULTS.attempts);
   const retrying = follow ? lasting(limited, signal) : limited;
   const stream = source.context.connect(retrying.policy.attempts, signal).stream(source.name);
-  const { copyId, destination, records, origin, from } = await planCopy(stream, request);
+  const plan = await planCopy(stream, request);
+  const { copyId, destination, records, from } = plan;
+  const warnings = new Set<string>();
+  const warn = (message: string): void => {
+    if (!warnings.has(message)) source.context.warn(`warning: ${message}`);
+    warnings.add(message);
+  };
+  for (const message of plan.warnings) warn(message);
   const writer = new CopyWriter(destination, {
     copyId,
-    publisher: publisherOf(copyId, origin),
     records,
+    warn,
     attempt: (work) => retried(retrying, signal, work),
   });
-  const isRelative =
+  const explain = (error: unknown): never => explainDestination(error, target.context);
+  let isStartMoving =
     selection.newest !== undefined || isRelativeStart(String(selection.from ?? 'first'), false);
-  let isUnrecorded = isRelative && !records.some(Boolean);
-  for await (const { page, end } of checkedPages(stream, {
-    origin,
+  for await (const { page, origin, end } of checkedPages(stream, {
+    origin: plan.origin,
     selection: { ...selection, from },
+    reached: reachedBy(records),
     follow,
     signal,
   })) {
-    if (isUnrecorded && page.count === 0)
+    const publisher = publisherOf(copyId, origin);
+    const copyable = follow ? untilLoop(page, destination) : page;
+    for (const batch of batchesOf(copyable.messages, { copyId, sourceId: origin.streamId }))
+      await writer.write(batch, publisher).catch(explain);
+    requireNoLoop(copyable);
+    // A copy with a limit reads from its start again, to count.
+    if (page.next > from && selection.limit === undefined)
+      await writer.passOver(page.next - 1, publisher).catch(explain);
+    if (isStartMoving && !writer.hasProgress)
       source.context.warn(
         `until a message is copied, another run may start later; to fix the start, use --from ${from}`,
       );
-    isUnrecorded = false;
-    const copyable = follow ? untilLoop(page, destination) : page;
-    for (const batch of batchesOf(copyable.messages, { copyId, sourceId: origin.streamId }))
-      await writer.write(batch).catch((error) => explainDestination(error, target.context));
-    requireNoLoop(copyable);
+    isStartMoving = false;
     const { stored: copied, duplicates } = writer.totals;
     yield { copied, duplicates, next: page.next, source_next: end };
   }
@@ -129,25 +145,60 @@ async function planCopy(stream: Stream, request: CopyRequest): Promise<CopyPlan>
       throw new UsageError(
         'cannot copy a stream onto itself or a restored backup of it; name another destination, or add --to-url or --super-stream',
       );
-    return {
-      copyId,
-      destination,
-      records: await loadRecords(destination, copyId, request.assumeNew),
-    };
+    return { destination, ...(await loadRecords(destination, copyId, request.assumeNew)) };
   }).catch((error) => explainDestination(error, target.context));
-  const earlier = found.records.find(Boolean);
+  const { destination, records, publishers } = found;
+  const start = await startOf(stream, { info, records, selection });
+  const warnings = [
+    start.from > info.next ? await checkStart(stream, start.from, request) : undefined,
+    records.some(Boolean) ? undefined : otherCopyWarning(publishers, info),
+    await holdWarning(stream, info),
+  ].filter((warning) => warning !== undefined);
+  return { copyId, destination, records, warnings, ...start };
+}
+
+interface StartInput {
+  readonly info: StreamInfo;
+  readonly records: Records;
+  readonly selection: Selection;
+}
+
+async function startOf(
+  stream: Stream,
+  { info, records, selection }: StartInput,
+): Promise<Pick<CopyPlan, 'origin' | 'from'>> {
+  const earlier = latestRecord(records);
   if (earlier === undefined) {
     const from = await resolveStart(stream, selection);
     const origin = {
       ...currentOrigin(info),
       ...(selection.limit !== undefined && { start: from }),
     };
-    return { ...found, origin, from };
+    return { origin, from };
   }
-  const origin = originOf(earlier.name);
-  const next = completeBelow(found.records);
-  requireOrigin(info, origin, next);
-  return { ...found, origin, from: origin.start ?? next };
+  const reached = reachedBy(records);
+  const origin = requireOrigin(info, originOf(earlier.name), reached);
+  return { origin, from: origin.start ?? reached.complete };
+}
+
+/** A read past the end is retried, which suits only a following copy. Returns its warning. */
+async function checkStart(
+  stream: Stream,
+  from: number,
+  { selection, follow }: CopyRequest,
+): Promise<string | undefined> {
+  // The source may have grown since its first description.
+  const { name, next } = await stream.describe();
+  if (from <= next) return undefined;
+  const end = `the end of the source ${quote(name)}, whose next offset is ${next}`;
+  if (follow) return `offset ${from} is past ${end}; the copy waits for it`;
+  if (from === selection.from)
+    throw new UsageError(
+      `--from ${from} is past ${end}; give a lower offset, or add --follow to wait`,
+    );
+  throw new Error(
+    `this copy has reached offset ${from}, which is past ${end}: the source has lost messages; start a separate copy with --from ${next}`,
+  );
 }
 
 function retryingOf(context: Context, attempts: number): Retrying {

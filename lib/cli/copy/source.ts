@@ -1,43 +1,74 @@
 /** Reads the source of a copy, and stops at a gap or when its offsets change their meaning (SPEC CP3). */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ClientError } from '../../client/client-error.ts';
 import type { Gap, Page, Stream, StreamInfo } from '../../client/connect.ts';
 import { quote } from '../../core/quote.ts';
-import type { Origin, Selection } from './progress.ts';
+import type { Origin, Reached, Selection } from './progress.ts';
 
 /** Gathers a steady flow into batches, because each one costs several requests. */
 const ROUND_MS_MIN = 250;
+/** The same for a flow of messages that are not selected. */
+const EMPTY_ROUND_MS_MIN = 1_000;
+
+/** The errors that a recreation or restore can cause. */
+const ORIGIN_CODES: readonly string[] = [
+  'stream_recreated',
+  'stream_restored',
+  'offset_past_tail',
+  'stream_not_found',
+];
 
 interface SourceOptions {
   readonly origin: Origin;
   readonly selection: Selection & { readonly from: number };
+  /** Of earlier runs. A copy with a limit starts below it, to count. */
+  readonly reached: Reached;
   readonly follow: boolean;
   readonly signal: AbortSignal;
+}
+
+export interface CheckedPage {
+  readonly page: Page;
+  /** The history that the page's offsets refer to. */
+  readonly origin: Origin;
+  /** The end of the source. */
+  readonly end: number;
 }
 
 export function currentOrigin({ stream_id: streamId, restores }: StreamInfo): Origin {
   return { streamId, restoredAt: restores?.at(-1)?.at ?? 0 };
 }
 
-/** `next` is the offset that the copy has reached. */
-export function requireOrigin(info: StreamInfo, origin: Origin, next: number): void {
+/**
+ * Returns the origin under which a copy continues. Offsets keep their meaning up to the lowest restore point since
+ * `origin`.
+ */
+export function requireOrigin(
+  info: StreamInfo,
+  origin: Origin,
+  { complete, stored }: Reached,
+): Origin {
   const source = `the source ${quote(info.name)}`;
   if (info.stream_id !== origin.streamId)
     throw new Error(
       `${source} is not the stream that this copy began with: it was recreated, or is on another service; to copy it as well, start a separate copy with --name`,
     );
-  if (currentOrigin(info).restoredAt === origin.restoredAt) return;
+  const point = restorePoint(info, origin);
+  if (point !== undefined && stored <= point) return { ...origin, ...currentOrigin(info) };
+  const advice =
+    point === undefined
+      ? 'the backup lacks an earlier restore, so no offset is known to be safe: copy to a new destination'
+      : `start a separate copy with --from ${Math.min(complete, point)}`;
   throw new Error(
-    `${source} was restored after this copy began, so its offsets may name other messages. The copy had reached offset ${next}; ${restoreAdvice(info, origin, next)}`,
+    `${source} was restored after this copy began, so its offsets may name other messages. The copy had reached offset ${stored}; ${advice}`,
   );
 }
 
-/** Offsets keep their meaning below the lowest restore point since the copy began. */
-function restoreAdvice({ restores = [] }: StreamInfo, origin: Origin, next: number): string {
+/** Infinity without a later restore. Undefined if the source's history does not include the origin. */
+function restorePoint({ restores = [] }: StreamInfo, origin: Origin): number | undefined {
   const known = restores.findIndex(({ at }) => at === origin.restoredAt);
-  if (known < 0 && origin.restoredAt !== 0)
-    return 'the backup lacks an earlier restore, so no offset is known to be safe: copy to a new destination';
-  const from = Math.min(next, ...restores.slice(known + 1).map((restore) => restore.next));
-  return `start a separate copy with --from ${from}`;
+  if (known < 0 && origin.restoredAt !== 0) return undefined;
+  return Math.min(...restores.slice(known + 1).map(({ next }) => next));
 }
 
 /** The offset at which a new copy starts. */
@@ -50,26 +81,45 @@ export async function resolveStart(stream: Stream, selection: Selection): Promis
   return await stream.resolve('next');
 }
 
-/** Yields each page with the end of the source. A page carries no sign of a restore, so the check follows its read. */
+/** After a restore that spares the copy's position, reading starts again from there. */
 export async function* checkedPages(
   stream: Stream,
   options: SourceOptions,
-): AsyncGenerator<{ readonly page: Page; readonly end: number }> {
-  let next = options.selection.from;
-  const check = async (): Promise<number> => {
-    const info = await stream.describe();
-    requireOrigin(info, options.origin, next);
-    return info.next;
+): AsyncGenerator<CheckedPage> {
+  let rest: SourceOptions | undefined = options;
+  while (rest !== undefined) rest = yield* pagesUntilRestore(stream, rest);
+}
+
+/** Returns what is left after a restore. The check follows a page's read, so that it sees any restore before it. */
+async function* pagesUntilRestore(
+  stream: Stream,
+  options: SourceOptions,
+): AsyncGenerator<CheckedPage, SourceOptions | undefined> {
+  const { origin, reached } = options;
+  let { from, limit = Number.POSITIVE_INFINITY } = options.selection;
+  const restAfterRestore = (info: StreamInfo): SourceOptions | undefined => {
+    const current = requireOrigin(info, origin, {
+      complete: Math.max(from, reached.complete),
+      stored: Math.max(from, reached.stored),
+    });
+    if (current.restoredAt === origin.restoredAt) return undefined;
+    return { ...options, origin: current, selection: { ...options.selection, from, limit } };
   };
   try {
     for await (const page of pagesOf(stream, options)) {
-      yield { page, end: await check() };
-      next = page.next;
+      const info = await stream.describe();
+      const rest = restAfterRestore(info);
+      if (rest !== undefined) return rest;
+      yield { page, origin, end: info.next };
+      from = page.next;
+      limit -= page.count;
     }
+    return undefined;
   } catch (error) {
-    if (['stream_recreated', 'offset_past_tail', 'stream_not_found'].includes(Object(error).code))
-      await check();
-    throw error;
+    if (!(error instanceof ClientError && ORIGIN_CODES.includes(error.code))) throw error;
+    const rest = restAfterRestore(await stream.describe());
+    if (rest === undefined) throw error;
+    return rest;
   }
 }
 
@@ -78,27 +128,26 @@ async function* pagesOf(
   { origin, selection, follow, signal }: SourceOptions,
 ): AsyncGenerator<Page> {
   const { newest: _, limit = Number.POSITIVE_INFINITY, ...selected } = selection;
-  const options = {
-    ...selected,
+  const guards = {
     signal,
     ifStreamId: origin.streamId,
     onFuture: 'error' as const,
     onGap: stopAtGap,
   };
+  let { from } = selection;
   let left = limit;
   for (;;) {
-    for await (const page of stream.pages({ ...options, limit: left })) {
+    let isPassingOver = false;
+    for await (const page of stream.pages({ ...selected, ...guards, from, limit: left })) {
       yield page;
-      options.from = page.next;
+      isPassingOver = page.count === 0 && page.next > from;
+      from = page.next;
       left -= page.count;
     }
     if (!follow || left <= 0) return;
-    await sleep(ROUND_MS_MIN, undefined, { signal });
-    // This only waits. Pages then bring the messages in batches, and with their exact bytes.
-    for await (const { offset } of stream.follow(options)) {
-      options.from = offset;
-      break;
-    }
+    await sleep(isPassingOver ? EMPTY_ROUND_MS_MIN : ROUND_MS_MIN, undefined, { signal });
+    // This only waits, for any message. Pages then bring the selected ones in batches, and pass over the others.
+    for await (const _message of stream.follow({ ...guards, from, pageBytes: 1 })) break;
   }
 }
 

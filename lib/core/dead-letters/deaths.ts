@@ -34,7 +34,7 @@ export interface Death {
   readonly 'routing-keys': readonly string[];
   readonly time: number;
   readonly 'original-expiration'?: string;
-  /** The entry came with an AMQP publish. */
+  /** The entry came with an AMQP publish or a copy. */
   readonly republished?: true;
 }
 
@@ -49,6 +49,18 @@ export function republishedDeaths(published: unknown, nowMs: number): readonly D
     deaths.set(key, same ? { ...same, count: same.count + death.count } : death);
   }
   return [...deaths.values()];
+}
+
+/** The same for the `x-death` of a stored message, whose times are in ms (SPEC CP5). */
+export function copiedDeaths(published: unknown): readonly Death[] {
+  const entries: readonly unknown[] = Array.isArray(published) ? published : [];
+  return entries.flatMap((entry) => {
+    const fields: Fields = typeof entry === 'object' ? { ...entry } : {};
+    const { time } = fields;
+    const death = republishedDeath(fields, 0);
+    const isTime = Number.isSafeInteger(time) && Number(time) > 0;
+    return death === undefined ? [] : [{ ...death, time: isTime ? Number(time) : 0 }];
+  });
 }
 
 /** Keeps sums of counts, and times in milliseconds, exact. */

@@ -162,11 +162,29 @@ export function applyAppend(
   known: DeduplicationState,
   command: AppendCommand,
 ): AppendResult {
+  const { publisher } = command;
+  if (publisher?.isSkip) return skipIds(state, known.record, { ...command, publisher });
   const result = decideAppend(state, known, command);
   const { outcome } = result;
   if (outcome.kind === 'reject' || !known.record || !command.publisher) return result;
   const outOfOrder = countOutOfOrder(known.record, command.publisher);
   return outOfOrder === 0 ? result : { ...result, outcome: { ...outcome, outOfOrder } };
+}
+
+/** An empty `byValue` tells a store that the publisher's record has advanced. */
+function skipIds(
+  state: StreamState,
+  record: PublisherRecord | undefined,
+  command: AppendCommand & { readonly publisher: PublisherClaim },
+): AppendResult {
+  const { next } = state;
+  const { publisher } = command;
+  const earlyOutcome = checkPreconditions(state, evaluatePublisher(record, publisher), command);
+  if (earlyOutcome?.kind === 'reject') return unchanged(earlyOutcome, state, record);
+  const outcome = { kind: 'duplicate', duplicates: 0, next } as const;
+  if (earlyOutcome !== undefined) return unchanged(outcome, state, record);
+  const advanced = applyStored(record, publisher, { start: next, end: next });
+  return unchanged({ ...outcome, byValue: [] }, state, advanced);
 }
 
 function decideAppend(
@@ -194,7 +212,8 @@ function decideAppend(
     settings === null || messages.length === 0
       ? { duplicates: [], recorded: [] }
       : deduplicateValues(messages, values, { settings, nowMs: command.timeMs });
-  const duplicates = withRepeats(valued.duplicates, keyed.repeats, command);
+  const repeatedValues = command.publisher?.isCopy ? [] : valued.duplicates;
+  const duplicates = withRepeats(repeatedValues, keyed.repeats, command);
   const held = delaysOf(command, duplicatePrefix, duplicates);
   const cut = { duplicatePrefix, duplicates, held };
   const fitting = countFitting(state, command, cut);

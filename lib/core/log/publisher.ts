@@ -20,6 +20,10 @@ export interface PublisherClaim {
   readonly name: PublisherName;
   readonly ids: readonly number[];
   readonly epoch?: number;
+  /** Another stream has accepted the messages, so none is a duplicate by value (SPEC CP5). */
+  readonly isCopy?: true;
+  /** The only message is a placeholder, which raises the highest id and is not stored (SPEC CP6). */
+  readonly isSkip?: true;
 }
 
 export type PublisherVerdict =

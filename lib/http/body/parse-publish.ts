@@ -6,6 +6,7 @@ import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import type { Warnings } from '../shared/warnings.ts';
 import { parseBinaryBatch } from './binary-batch.ts';
 import { hasEventHeaders, parseBinaryEvent } from './binary-event.ts';
+import { skipBatch } from './copied-publish.ts';
 import { decodeJsonBody } from './json-body.ts';
 import { isEnvelope, parseJsonPublish } from './json-envelope.ts';
 import { parseJsonEvent, parseJsonEvents } from './json-event.ts';
@@ -29,6 +30,8 @@ const UNTYPED = new Set(['', 'application/x-www-form-urlencoded']);
 export const TEXT_TYPE = 'text/plain; charset=utf-8';
 
 export function parsePublish(body: Uint8Array, context: PublishContext): ParsedPublish {
+  const { skip_through: skipped } = context.query;
+  if (skipped !== undefined) return { built: skipBatch(body, skipped, context.query), options: {} };
   const declared = context.headers.get('content-type') ?? '';
   const type = essence(declared);
   const [isStructured, hasAttributes] = [

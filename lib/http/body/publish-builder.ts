@@ -22,6 +22,7 @@ import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { compactJson } from '../../wire/json-text.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { Warnings } from '../shared/warnings.ts';
+import { copiedMessage } from './copied-publish.ts';
 import { bufferOf } from './json-body.ts';
 import type { PublishQuery } from './publish-options.ts';
 import type { RequestHeaders } from './read-body.ts';
@@ -72,7 +73,8 @@ export class PublishBuilder extends BatchBuilder {
     );
   }
 
-  override add(input: MessageInput, fieldPath: string): void {
+  override add(given: MessageInput, fieldPath: string): void {
+    const input = this.#query.copied ? copiedMessage(given) : given;
     if (++this.#count === 1 && this.#headers.size > 0) {
       this.#first = [input, fieldPath];
       return;
@@ -129,15 +131,23 @@ export class PublishBuilder extends BatchBuilder {
     );
   }
 
-  /** Compacting the message's own headers removes any whitespace that would read as a mark. */
-  #headersOf({ headers: own, delay }: MessageInput): MessageInput['headers'] {
+  /** Compacting the message's own headers removes any whitespace that would read as a mark. A copy's marks are real. */
+  #headersOf({ headers: own, delay, isCopied }: MessageInput): MessageInput['headers'] {
     if (this.#headers.size === 0)
-      return own && markedText(own.text) ? { ...own, text: compactJson(own.text) } : own;
+      return own && !isCopied && markedText(own.text)
+        ? { ...own, text: compactJson(own.text) }
+        : own;
     const taken = new Set(Object.keys(own?.parsed ?? {}).map((name) => name.toLowerCase()));
     if (delay !== undefined) taken.add(DELAY_HEADER);
     const added = [...this.#headers].filter(([name]) => !taken.has(name));
     const fields = added.map(([name, value]) => markedField(name, value, this.#count > 1));
-    const ownFields = own && bufferOf(compactJson(own.text)).toString().slice(1, -1);
+    const ownFields =
+      own &&
+      bufferOf(isCopied ? own.text : compactJson(own.text))
+        .toString()
+        .trim()
+        .slice(1, -1)
+        .trim();
     if (ownFields) fields.unshift(ownFields);
     return {
       text: Buffer.from(`{${fields.join(',')}}`),

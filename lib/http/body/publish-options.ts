@@ -12,6 +12,7 @@ import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { boundedText, NAME_FORM } from '../schemas/log-values.ts';
 import { delayFields } from '../schemas/message.ts';
 import { validate } from '../shared/query.ts';
+import type { CopyOptions } from './copied-publish.ts';
 
 const integer = z.int().min(0);
 
@@ -70,8 +71,8 @@ export const publishExchangeQuerySchema = publishQuerySchema.omit({
   fencing_token: true,
 });
 
-export type PublishOptions = z.output<typeof optionsSchema>;
-export type PublishQuery = z.output<typeof publishQuerySchema>;
+export type PublishOptions = z.output<typeof optionsSchema> & CopyOptions;
+export type PublishQuery = z.output<typeof publishQuerySchema> & CopyOptions;
 
 export function rejectStreamOptions(options: PublishOptions): void {
   const field = (['expected_offset', 'fencing_token'] as const).find(
@@ -100,6 +101,12 @@ export function publisherClaim(
   { batch, messageIds }: BuiltBatch,
 ): PublisherClaim | undefined {
   if (batch.count === 0) return undefined;
+  const { epoch, copied } = options;
+  const isSkip = options.skip_through !== undefined;
+  if ((copied || isSkip) && options.publisher === undefined) {
+    const field = isSkip ? 'skip_through' : 'copied';
+    throw invalid(field, `${field} needs a publisher`);
+  }
   const planned = planPublishingIds({
     count: batch.count,
     publisher: options.publisher,
@@ -114,8 +121,13 @@ export function publisherClaim(
   if (parsed.kind === 'reject') {
     throw new LogError(parsed.reason, { code: 'invalid_name', details: { field: 'publisher' } });
   }
-  const { epoch } = options;
-  return { name: parsed.name, ids: planned.ids, ...(epoch !== undefined && { epoch }) };
+  return {
+    name: parsed.name,
+    ids: planned.ids,
+    ...(epoch !== undefined && { epoch }),
+    ...(copied && { isCopy: true }),
+    ...(isSkip && { isSkip }),
+  };
 }
 
 export function publishRequest(

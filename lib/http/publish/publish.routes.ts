@@ -6,6 +6,7 @@ import { authorizeCreate } from '../../services/access/authorize.ts';
 import { isFirstPublish, publishMessages } from '../../services/publish/publish-messages.ts';
 import { listPublishers, showPublisher } from '../../services/publish/show-publishers.ts';
 import { checkStreamName } from '../../services/super-streams/shared-name.ts';
+import { COPY_OPTIONS } from '../body/copied-publish.ts';
 import { parsePublish } from '../body/parse-publish.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
 import { mergeOptions, publishQuerySchema, publishRequest } from '../body/publish-options.ts';
@@ -34,7 +35,7 @@ export const publishRoute = defineRoute({
   summary: 'Publish messages',
   description:
     'Appends all messages atomically at consecutive offsets, and responds once they are durable. Messages with `delay_ms` or `deliver_at` are appended exactly once when due, never earlier.\n\nA message with an `idempotency_key`, or a request with `Varve-Idempotency-Key`, is safe to retry within the `idempotency_window`: messages already stored are counted in `duplicates`. So is a request with `publisher` and `publishing_id`. Each publisher must have only one request in flight: a message that arrives after a higher id is skipped, with the warning `publishing_id_out_of_order`.',
-  query: () => publishQuerySchema,
+  query: () => publishQuerySchema.extend(COPY_OPTIONS),
   headers: PUBLISH_HEADERS,
   body: PUBLISH_BODY,
   response: json('The messages were stored or recognized as duplicates.', publishResult),

@@ -25,6 +25,7 @@ import {
   describeSuperStream,
   listSuperStreams,
 } from '../../services/super-streams/super-streams.ts';
+import { COPY_OPTIONS } from '../body/copied-publish.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
 import { publishExchangeQuerySchema } from '../body/publish-options.ts';
 import {
@@ -213,7 +214,7 @@ export const superStreamPublishRoute = defineRoute({
   summary: 'Publish to a super stream',
   description:
     'Sends each message to the partition of its `key`, or of its `routing_key` if the super stream has binding keys. If any message has no partition, the request gets 400 `key_required` or 404 `no_route` and nothing is stored.\n\nThe publish is atomic and ordered within each partition, but not across partitions: `partitions` reports each outcome and `repeat` says whether a retry is safe. With `publisher` or idempotency keys, a retry stores only the missing messages. Each partition remembers its own idempotency keys. If every partition fails, one of their errors is returned.',
-  query: () => publishExchangeQuerySchema,
+  query: () => publishExchangeQuerySchema.extend(COPY_OPTIONS),
   headers: PUBLISH_HEADERS,
   body: PUBLISH_BODY,
   response: json('The outcome for each partition.', superStreamResult),

@@ -42,6 +42,8 @@ export interface MessageInput {
   readonly idempotencyKey?: string;
   /** Set for an AMQP publish, which has the brokers' rules for headers and sizes. */
   readonly amqp?: { readonly bodyBytesMax: number | undefined };
+  /** The headers come from a stream, which may have accepted them over AMQP or written them itself (SPEC CP5). */
+  readonly isCopied?: true;
   /** The requested delay and its field path, for error messages. */
   readonly delay?: { readonly requested: RequestedDelay; readonly field: string };
 }
@@ -151,7 +153,8 @@ type EncodedProperties = Map<JsonObject, Uint8Array | undefined>;
 const ENCODED_PROPERTIES_MAX = 64;
 
 function buildRecord(input: MessageInput, path: string, encoded: EncodedProperties): WireRecord {
-  const headers = input.headers && storedHeaders(input.headers, path, input.amqp !== undefined);
+  const hasAmqpRules = input.amqp !== undefined || input.isCopied === true;
+  const headers = input.headers && storedHeaders(input.headers, path, hasAmqpRules);
   const properties =
     input.properties && (encoded.get(input.properties) ?? storedProperties(input.properties, path));
   if (input.properties && encoded.size < ENCODED_PROPERTIES_MAX)

@@ -75,13 +75,17 @@ interface Sent {
   readonly outcome: DestinationOutcome;
 }
 
+/** The first partition records skipped ids (SPEC CP6). */
+const SKIP_ROUTES: ReadonlyMap<number, readonly number[]> = new Map([[0, [0]]]);
+
 async function sendTo(
   components: Components,
   entry: SuperStreamEntry,
   { batch, publisher, idempotency, delayed = [] }: SuperStreamPublish,
 ): Promise<readonly Sent[]> {
   const { name, superStreamId: id, layout } = entry;
-  const divided = [...divide(batch, layout)].sort(([a], [b]) => a - b);
+  const routes = publisher?.isSkip ? SKIP_ROUTES : divide(batch, layout);
+  const divided = [...routes].sort(([a], [b]) => a - b);
   const sendings = divided.map(([number, indexes]): DestinationBatch => {
     const stream = { name: partitionName(name, number), id: partitionId(id, number) };
     return { destination: { kind: 'stream', ...stream }, indexes, records: [] };
