@@ -3,6 +3,7 @@
  * until every destination succeeds; any other only if nothing can have been stored (SPEC P7, SS5, M12).
  */
 
+import { mapBatch } from './batch-place.ts';
 import { CallOrder } from './call-order.ts';
 import { ClientError, invalid } from './client-error.ts';
 import { sendPublish, withoutDeadLetters } from './combine-publishes.ts';
@@ -68,7 +69,9 @@ export async function publishRequest<Result>(
 ): Promise<Result> {
   const { transport, retrying, warn } = tools;
   const given = [messages].flat();
-  const prepared = given.map((one, index) => withId(prepareMessage(one, warn), index, options));
+  const prepared = mapBatch(given, (one) => prepareMessage(one, warn)).map((entry, index) =>
+    withId(entry, index, options),
+  );
   const { entries, requestKey } = placeKey(prepared, options);
   const { publisher, epoch, copied, skipThrough } = options;
   const { isRepeatable, pause } = retryRules(entries, options);

@@ -2,6 +2,7 @@
 
 import { decodeRecord } from '../wire/record.ts';
 import { VarintReader } from '../wire/varint.ts';
+import { mapBatch, throwAt } from './batch-place.ts';
 import type { Claim, HeldClaim } from './claim.ts';
 import { ClientError, invalid } from './client-error.ts';
 import { isDescribed } from './exact-json.ts';
@@ -154,12 +155,14 @@ export function checkAllOutgoing(
   entries: readonly { readonly record: Uint8Array }[],
   warn?: Warn,
 ): Promise<unknown> | undefined {
-  const pending = messages.flatMap((message, index) => {
-    const checked = checkOutgoing(schema, message, entries[index]?.record, warn);
+  const pending = mapBatch(messages, (message, index) => {
+    const checked = checkOutgoing(schema, message, entries[index]?.record, warn)?.catch(
+      (error: unknown) => throwAt(error, index, messages.length),
+    );
     // If a later message throws, nothing awaits this one.
     checked?.catch(ignored);
-    return checked === undefined ? [] : [checked];
-  });
+    return checked;
+  }).filter((checked) => checked !== undefined);
   return pending.length > 0 ? Promise.all(pending) : undefined;
 }
 

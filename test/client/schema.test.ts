@@ -80,6 +80,25 @@ test('LR12: a publish is validated, in order even if the validator is asynchrono
   expect(() => client.queue('q', { schema: {} })).toThrow('Standard Schema');
 });
 
+test('LR12: an error names the index of its message in a batch', async ({ api }) => {
+  const titles = Array.from({ length: 100 }, (_, index) => ({ json: index === 73 ? 1917 : 'A' }));
+  const later = z.unknown().refine((title) => Promise.resolve(typeof title === 'string'));
+  for (const validator of [z.string(), later]) {
+    const stream = clientOf(api).stream('s', { schema: validator });
+    await expect(stream.publish(titles)).rejects.toMatchObject({
+      code: 'invalid_request',
+      message: expect.stringMatching(/^invalid payload: .* \(at messages\[73\]\)$/),
+      details: { field: 'json', index: 73 },
+    });
+    await expect(stream.publish(titles[73])).rejects.not.toThrow('messages[');
+  }
+  const large = [{ text: 'a' }, { text: 'a'.repeat(2 ** 20 + 1) }];
+  await expect(clientOf(api).stream('s').publish(large)).rejects.toMatchObject({
+    code: 'message_too_large',
+    message: expect.stringContaining('messages[1]'),
+  });
+});
+
 test('LR12: a message that was read is validated by its body', async ({ api }) => {
   const client = clientOf(api);
   await client.stream('s').publish(MIXED, { create: true });
