@@ -4,8 +4,14 @@
  */
 
 import { isUtf8 } from 'node:buffer';
-import { DELAY_HEADER, parseDelayMs, parseDeliverAt } from '../../core/delayed/delay.ts';
+import {
+  DELAY_HEADER,
+  DELAY_MS_MAX,
+  parseDelayMs,
+  parseDeliverAt,
+} from '../../core/delayed/delay.ts';
 import type { SentHeaders } from '../../core/log/deduplication-warnings.ts';
+import { parseDuration } from '../../core/log/duration.ts';
 import {
   checkHeaders,
   DEDUPLICATION_HEADER,
@@ -30,7 +36,7 @@ import type { RequestHeaders } from './read-body.ts';
 const PREFIX = 'varve-header-';
 const PREFIXED_DELAY = PREFIX + DELAY_HEADER;
 
-const PARAMETERS = ['key', 'routing_key', 'delay_ms', 'deliver_at'] as const;
+const PARAMETERS = ['key', 'routing_key', 'delay', 'delay_ms', 'deliver_at'] as const;
 
 export interface PublishContext {
   readonly headers: RequestHeaders;
@@ -58,7 +64,7 @@ export class PublishBuilder extends BatchBuilder {
     this.#defaults = {
       ...(query.key !== undefined && { key: query.key }),
       ...(query.routing_key !== undefined && { routingKey: query.routing_key }),
-      ...messageDelay(query, (name) => name),
+      ...requestDelay(query),
     };
     this.hasDefaults = this.#headers.size > 0 || Object.keys(this.#defaults).length > 0;
   }
@@ -69,7 +75,7 @@ export class PublishBuilder extends BatchBuilder {
     if (field === undefined) return;
     throw invalid(
       field,
-      `parameter ${field} does not apply to this format; set it on each message`,
+      `parameter ${field} does not apply to this format; set ${field === 'delay' ? 'delay_ms' : 'it'} on each message`,
     );
   }
 
@@ -187,6 +193,17 @@ export function checkUnusedDelay(headers: RequestHeaders, warnings: Warnings): v
     DELAY_HEADER,
     `${DELAY_HEADER} applies only in a delayed exchange, so nothing was delayed; for a stream or queue, use ?delay_ms=`,
   );
+}
+
+/** Parses the parameters `delay`, `delay_ms` and `deliver_at` (SPEC L2). */
+function requestDelay(query: PublishQuery): Pick<MessageInput, 'delay'> {
+  if (query.delay === undefined) return messageDelay(query, (name) => name);
+  const other = (['delay_ms', 'deliver_at'] as const).find((name) => query[name] !== undefined);
+  if (other !== undefined) throw invalid('delay', `delay and ${other} are mutually exclusive`);
+  const parsed = parseDuration(query.delay);
+  if (parsed.kind === 'reject') throw invalid('delay', `delay: ${parsed.reason}`);
+  if (parsed.ms > DELAY_MS_MAX) throw invalid('delay', 'delay must be at most 10Y');
+  return messageDelay({ delay_ms: parsed.ms }, () => 'delay');
 }
 
 export interface DelayFields {

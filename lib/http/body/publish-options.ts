@@ -62,6 +62,10 @@ export const publishQuerySchema = z.strictObject({
     .optional()
     .describe('The routing key of every message, in formats without a routing key field.'),
   ...delayFields('Applies to every message, in formats without delay fields. '),
+  delay: z.string().optional().meta({
+    description: 'Like `delay_ms`, but a duration with its unit, such as `5s` or `7D`.',
+    pattern: '^[0-9]{1,3}(?:D|h|m|s|ms)$',
+  }),
 });
 
 /** Omits the options that apply only to a single stream. */

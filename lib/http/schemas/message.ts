@@ -152,10 +152,12 @@ export const message = lazy(() =>
     .meta({ id: 'Message', description: 'A stored message.', ...ONE_BODY }),
 );
 
+const UNIT_ADVICE = 'must be an integer; for a duration with a unit, use delay, as in delay=5s';
+
 export function delayFields(of = '') {
   return {
     delay_ms: z
-      .int()
+      .int({ error: ({ input }) => (typeof input === 'string' ? UNIT_ADVICE : undefined) })
       .max(DELAY_MS_MAX)
       .optional()
       .describe(
