@@ -2,6 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { Group, GroupInfo } from '../../client/connect.ts';
+import { backlogOf } from '../../health/backlog.ts';
 import { isHeld, severity } from '../../health/diagnosis.ts';
 import { count, plural } from '../../health/units.ts';
 import { Delete } from '../editing/editor.tsx';
@@ -36,7 +37,7 @@ export function GroupTable({
           ['Name', ({ name }) => <a href={href([...parent, 'groups', name])}>{name}</a>],
           ['Status', (group) => <Findings findings={group.findings} />],
           ['Members', ({ members }) => count(members.length), 'number'],
-          ['Lag', ({ lag }) => count(lag.messages), 'number'],
+          ['Backlog', (group) => count(backlogOf(group)), 'number'],
           ['In flight', ({ inflight }) => count(inflight), 'number'],
           ['Retrying', ({ ready }) => count(ready), 'number'],
         ]}
@@ -90,7 +91,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
             <Fields
               style="stats"
               values={{
-                Lag: count(info.lag.messages),
+                Backlog: count(backlogOf(info)),
                 'In flight': count(info.inflight),
                 Retrying: count(info.ready),
                 Blocked: count(info.deferred),

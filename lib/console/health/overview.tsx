@@ -159,7 +159,11 @@ function Resources({ kind, rows, totals, next }: Section): VNode {
   return (
     <Card
       title={TITLES[kind]}
-      tools={<span class="muted">Totals and highest lag of the rows below</span>}
+      tools={
+        <span class="muted">
+          Totals and {kind === 'streams' ? 'largest backlog' : 'oldest message'} of the rows below
+        </span>
+      }
     >
       <Plots kind={kind} samples={totals} />
       <Table

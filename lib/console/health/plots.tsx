@@ -13,7 +13,7 @@ export const MEASURES = {
     rate: { title: 'Published per second', format: count },
     acks: { title: 'Acked per second', format: count },
     size: { title: 'Size', format: bytes },
-    lag: { title: 'Lag in messages', format: count },
+    lag: { title: 'Backlog', format: count },
   },
   queues: {
     rate: { title: 'Published per second', format: count },

@@ -1,5 +1,6 @@
 /** Loads a stream or super stream with its readers, and records a sample for the plots. */
 import type { ConsumerInfo, GroupInfo, StreamInfo } from '../../client/connect.ts';
+import { backlogOf } from '../../health/backlog.ts';
 import { diagnoseGroup, type Finding } from '../../health/diagnosis.ts';
 import { loadEach, optional } from '../../health/loading.ts';
 import { digest, extended, record, type Sample, stalledMs } from '../health/history.ts';
@@ -51,7 +52,7 @@ function observe(
     ),
     readers: digest(readers.map(({ name }) => name)),
     size,
-    lag: Math.max(0, ...readers.map(({ lag }) => lag.messages)),
+    lag: Math.max(0, ...groups.map(backlogOf), ...consumers.map(({ lag }) => lag.messages)),
   });
   return { groups, samples };
 }

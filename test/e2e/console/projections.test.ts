@@ -92,3 +92,24 @@ test('a trimmed stream shows warnings, headers and the retained progress', async
   expect(await progress.textContent()).toMatch(/State\s*behind/);
   expect(await page.getByRole('progressbar').evaluate((bar) => bar.position)).toBe(0.25);
 });
+
+test('S25: the backlog includes the messages that wait behind a held key', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const stream = varve.stream('accounts');
+  await stream.publish([...events(16, 'ada'), ...events(1, 'bob')], { create: true });
+  const group = stream.group('balances');
+  await group.declare({ start: 'first', ordering: 'key', onFailure: 'hold' });
+  const first = await group.receive({ max: 1 });
+  await first.nack(first.messages, { terminal: true });
+  await (await group.receive()).ack();
+  expect(await group.info()).toMatchObject({ lag: { messages: 0 }, deferred: 15 });
+
+  await page.goto(`${url}/#/`);
+  await textOf(page.locator('figure.lag')).toMatch(/^Backlog\s*15/);
+  await textOf(page.locator('.trend.lag')).toBe('15');
+  await page.goto(`${url}/#/streams/accounts/groups/balances`);
+  await textOf(page.locator('.stats').last()).toMatch(/Backlog\s*15/);
+});
