@@ -7,6 +7,11 @@ import { expect, onTestFinished, test } from 'vitest';
 const RUNTIME = new URL('../../lib/cli/dev/runtime.ts', import.meta.url);
 const LOCAL = { '.env.local': 'DB=mine' };
 const OTHER = { 'other.env': 'DB=other' };
+const READ = "readFileSync('other.env', 'utf8')";
+const PARSED = `require('node:util').parseEnv(${READ})`;
+const EACH = `for (const [name, value] of Object.entries(${PARSED}))`;
+const PICK = `{ const env = {}; const name = 'DB'; env[name] = process.env[name]; process.env.DB = env.DB; }`;
+const FROM_CHILD = `String(require('node:child_process').execFileSync(process.execPath, ['-p', 'process.env.DB'])).trim()`;
 
 test.for([
   ['never calls its loader', 'shared', '', {}],
@@ -17,6 +22,38 @@ test.for([
   ['has a Windows path', 'C:\\repo', '', { '.env': 'DB="C:\\repo"\nKEY=k' }],
   ['has a $ in a password', 'pa$S1', '', { '.env': 'DB=pa$S1\nKEY=k' }],
   ['reads a template', 'shared', "readFileSync('.env.sample')", { '.env.sample': 'DB=' }],
+  ['never calls its loader, beside .env.local', 'shared', '', LOCAL],
+  ['does not expand a reference', `$\{KEY}`, '', { '.env': `DB=$\{KEY}\nKEY=k` }],
+  ['reads another file as data', 'shared', READ, OTHER],
+  [
+    'then copies the variables',
+    'shared',
+    `${READ}; const all = { ...env }; env.DB = all.DB`,
+    OTHER,
+  ],
+  ['then clones them', 'shared', `${READ}; env.DB = structuredClone(env).DB`, OTHER],
+  [
+    'then computes the name',
+    'shared',
+    `${READ}; const name = 'DB'; const value = env[name]; env.DB = value`,
+    OTHER,
+  ],
+  ['then picks some', 'shared', `${READ}; ${PICK}`, OTHER],
+  ['then sets a default', 'shared', `${READ}; env.DB ??= 'default'`, OTHER],
+  ['then starts a process', 'shared', `${READ}; env.DB = ${FROM_CHILD}`, OTHER],
+  ['loads by hand with ??=', 'other', `${EACH} env[name] ??= value`, OTHER],
+  ['loads by hand with in', 'other', `${EACH} if (!(name in env)) env[name] = value`, OTHER],
+  ['loads by hand with a merge', 'other', `Object.assign(env, { ...${PARSED}, ...env })`, OTHER],
+  ['loads one name by hand', 'other', `const file = ${PARSED}; env.DB ||= file.DB`, OTHER],
+  [
+    'loads it in a block',
+    'other',
+    `const file = ${PARSED}; if (!env.DB) {\nenv.DB = file.DB; }`,
+    OTHER,
+  ],
+  ['requires the variable', 'shared', "if (!env.DB) throw new Error('call dotenv()')", LOCAL],
+  ['sets the variable before it loads', 'own', "env.DB = 'own'; loadEnvFile('other.env')", OTHER],
+  ['fails to load a file', 'shared', "try { loadEnvFile('missing.env') } catch {}", LOCAL],
 ])('DV1: a handler that %s has the rest of .env during its import', ([, database, code, files]) => {
   const cwd = mkdtempSync(join(tmpdir(), 'varve-env-'));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
@@ -26,7 +63,7 @@ test.for([
     ${code}; console.log(env.DB, env.KEY); process.exit();`;
   const file = join(cwd, 'h.js');
   writeFileSync(file, source);
-  const load = { file, source, envFile: join(cwd, '.env'), hasLoader: true, imports: {} };
+  const load = { file, source, envFile: join(cwd, '.env'), imports: {} };
   const script = `import('${RUNTIME}').then(() => process.emit('message', ${JSON.stringify(load)}))`;
 
   const output = execFileSync(process.execPath, ['-e', script], { cwd, env: {}, encoding: 'utf8' });

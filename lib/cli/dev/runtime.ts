@@ -9,6 +9,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
 import { rejectionOf } from '../../client/nack.ts';
 import { EnvFile } from './env-file.ts';
+import { LoaderCode } from './loader-code.ts';
 
 export interface Load {
   readonly file: string;
@@ -16,8 +17,6 @@ export interface Load {
   readonly source: string;
   readonly handler: string;
   readonly envFile: string;
-  /** The handler imports a package that loads variables. */
-  readonly hasLoader: boolean;
   /** For each file, the files that esbuild found for its imports. Node does not know their aliases. */
   readonly imports: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
@@ -50,12 +49,10 @@ const send = process.send?.bind(process);
 Reflect.deleteProperty(process, 'send');
 
 /** The bundle takes the file's place, so that relative paths and external packages resolve from there. */
-async function load({ file, source, handler, envFile, hasLoader, imports }: Load): Promise<void> {
-  variables = new EnvFile(envFile);
-  variables.watchLoaders();
-  variables.fillGaps();
-  if (hasLoader) variables.withdrawContested();
+async function load({ file, source, handler, envFile, imports }: Load): Promise<void> {
   const { href } = pathToFileURL(file);
+  variables = new EnvFile(envFile, new LoaderCode(href, source));
+  variables.apply();
   Object.assign(globalThis, {
     require: createRequire(file),
     __filename: file,
@@ -85,7 +82,7 @@ async function load({ file, source, handler, envFile, hasLoader, imports }: Load
   });
   const importFile = async () => (source ? await import(href) : createRequire(file)(file));
   const loaded = await importFile().finally(reportVariables);
-  variables.fillGaps();
+  variables.endLoading();
   const exported = { ...loaded.default, ...loaded };
   handle = exported[handler];
   if (typeof handle === 'function') return;
@@ -100,7 +97,7 @@ function reportVariables(): void {
 }
 
 function call({ event, timeoutMs }: Call): Promise<unknown> {
-  variables?.fillGaps();
+  variables?.endLoading();
   const endMs = Date.now() + timeoutMs;
   const context = {
     awsRequestId: randomUUID(),

@@ -7,7 +7,7 @@ import { loadEsbuild, node24 } from '../shared/tools.ts';
 import { type Compiler, ownLocations } from './own-locations.ts';
 import type { Call, Load, Reply } from './runtime.ts';
 
-interface HandlerOptions extends Omit<Load, 'source' | 'imports' | 'hasLoader'> {
+interface HandlerOptions extends Omit<Load, 'source' | 'imports'> {
   readonly external: readonly string[];
   readonly timeoutMs: number;
   readonly env: NodeJS.ProcessEnv;
@@ -34,18 +34,9 @@ interface Esbuild extends Compiler {
 }
 
 const LOAD_MS_MAX = 30_000;
-const LOADER_PACKAGE =
-  /^(?:dotenv(?:-flow|-safe|-defaults|-extended)?|@dotenvx\/dotenvx|@next\/env)(?:\/|$)/;
 
 function ownInputs({ metafile }: Build): readonly (readonly [path: string, input: Input])[] {
   return Object.entries(metafile?.inputs ?? {}).filter(([path]) => !path.includes('node_modules/'));
-}
-
-/** A dependency that contains a loader may never call it, so only the handler's own files count. */
-function importsLoader(build: Build): boolean {
-  return ownInputs(build).some(([, { imports }]) =>
-    imports.some(({ path, original = path }) => LOADER_PACKAGE.test(original)),
-  );
 }
 
 /** Such a handler runs unbundled, which keeps its sloppy mode and each file's `__dirname`. */
@@ -96,7 +87,6 @@ export class WatchedHandler {
   /** Undefined while the handler cannot be loaded. */
   #source: string | undefined;
   #imports: Load['imports'] = {};
-  #hasLoader = false;
   #child: ChildProcess | undefined;
   #watcher: { dispose(): Promise<void> } | undefined;
   #queue: Promise<unknown> = Promise.resolve();
@@ -116,7 +106,6 @@ export class WatchedHandler {
         this.#kill();
         this.#source = isCommonJs(build) ? '' : build.outputFiles?.[0]?.text;
         this.#imports = this.#source === '' ? importsOf(build) : {};
-        this.#hasLoader = importsLoader(build);
         const problems = await esbuild.formatMessages(build.errors, { kind: 'error' });
         const error = withBundlingHint(problems.join('').trim()) || (await this.#start());
         if (!this.#isClosed) onLoad(error);
@@ -191,7 +180,6 @@ export class WatchedHandler {
       file,
       handler,
       envFile,
-      hasLoader: this.#hasLoader,
       source: this.#source,
       imports: this.#imports,
     };
