@@ -8,9 +8,11 @@ import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
 import { pushEvent } from '../../lib/testing.ts';
 import { freePort } from '../../scripts/local/emulator.ts';
+import { runCli } from '../support/cli.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
-function dev(url, command, files) {
+// biome-ignore lint/complexity/useMaxParams: few tests set variables.
+function dev(url, command, files, env = {}) {
   const folder = temporaryFolder();
   const save = (name, text) => {
     mkdirSync(dirname(join(folder.path, name)), { recursive: true });
@@ -25,7 +27,7 @@ function dev(url, command, files) {
   const host = Object.assign(new EventEmitter(), {
     stdout,
     stderr: stdout,
-    env: { VARVE_URL: url, SHELL_SET: 'shell' },
+    env: { VARVE_URL: url, SHELL_SET: 'shell', ...env },
     cwd: () => folder.path,
   });
   const ended = run(['dev', ...args], host);
@@ -153,7 +155,7 @@ describe('varve dev', { timeout: 90_000 }, () => {
     await prints('returned');
     await stop();
 
-    const masked = (text) => text.replace(/\w{32}-|\d{13}(?=")/g, '');
+    const masked = (text) => text.replace(/\w{32}[-"]|\d{13}(?=")/g, '');
     expect(masked(/returned (.*)/.exec(stdout.text)[1])).toBe(
       masked(JSON.stringify(pushEvent(messages, { stream: 's', group: 'g', timeoutMs: 300_000 }))),
     );
@@ -208,7 +210,88 @@ describe('varve dev', { timeout: 90_000 }, () => {
     await prints('[env/node] returned "mine,7,gap"');
     await prints('[env/none] returned "shared,7,gap"');
     await prints('[env/none] .env.local was not read');
-    await prints('[env/lazy] returned "free"');
+    await prints('[env/lazy] returned "shared"');
+  });
+
+  test('DV1: a variable has its value from .env until a loader sets another', async () => {
+    await varve.stream('vars').publish({ text: 'a' }, { create: true });
+    const handler = 'export const handler = () => [early, process.env.DB, process.env.URL].join();';
+    const start = `import dotenv from 'dotenv'; import { early } from './early.js';`;
+    const names = ['shared', 'never', 'local', 'expand', 'snapshot', 'framework', 'hand'];
+    const path = (name) => `__dirname + '/${name}'`;
+    const load = `const values = require('node:util').parseEnv(require('node:fs').readFileSync(path, 'utf8'));
+      for (const name of Object.keys(values).filter(isUnset)) target[name] = values[name];`;
+    const { prints } = dev(url, names.map((name) => `${name}.js=vars/${name}`).join(' '), {
+      'early.js': 'export const { DB: early } = process.env;',
+      'shared.js': `${start} dotenv.config({ path: ${path('.env')} }); ${handler}`,
+      'never.js': `${start} if (process.env.NEVER) dotenv.config(); ${handler}`,
+      'local.js': `${start} dotenv.config({ path: ${path('.env.development')} }); ${handler}`,
+      'expand.js': `${start} import { expand } from 'dotenv-expand';
+        expand(dotenv.config({ path: [${path('.env.development')}, ${path('.env')}] })); ${handler}`,
+      'snapshot.js': `${start} import load from '@next/env'; load(${path('.env.development')}); ${handler}`,
+      'framework.js': `${start} import load from 'framework'; load(${path('.env.development')}); ${handler}`,
+      'hand.js': `${start} import { readFileSync } from 'node:fs';
+        for (const [name, value] of Object.entries(dotenv.parse(readFileSync(${path('.env.development')})))) {
+          if (process.env[name] !== undefined) continue;
+          process.env[name] = value;
+        } ${handler}`,
+      '.env': `DB=dev\nURL=db://$\{DB}`,
+      '.env.development': 'DB=other',
+      'node_modules/dotenv': new URL('../../node_modules/dotenv', import.meta.url),
+      'node_modules/dotenv-expand': new URL('../../node_modules/dotenv-expand', import.meta.url),
+      'node_modules/@next/env/index.js': `module.exports = (path, target = process.env) => {
+        const before = { ...target }; const isUnset = (name) => before[name] === undefined; ${load} }`,
+      'node_modules/framework/index.js': `module.exports = (path, target = process.env) => {
+        const isUnset = (name) => !(name in target); ${load} }`,
+    });
+
+    const raw = `db://$\{DB}`;
+    for (const name of ['shared', 'never'])
+      await prints(`[vars/${name}] returned "dev,dev,${raw}"`);
+    for (const name of ['local', 'snapshot', 'framework', 'hand'])
+      await prints(`[vars/${name}] returned "dev,other,${raw}"`);
+    await prints('[vars/expand] returned "dev,other,db://other"');
+  });
+
+  test('DV1 A6: its server allows the origins of --cors-origin, and it warns of another server', async () => {
+    const origin = 'http://localhost:5173';
+    const files = { 'h.js': 'export function handler() {}' };
+    const flagged = `http://127.0.0.1:${await freePort(0)}`;
+    await dev(flagged, `h.js=pages/a --cors-origin ${origin}`, files).prints('Ctrl-C');
+    const set = `http://127.0.0.1:${await freePort(0)}`;
+    await dev(set, 'h.js=pages/a', files, { VARVE_CORS_ORIGINS: origin }).prints('Ctrl-C');
+    for (const own of [flagged, set]) {
+      const statusFor = async (from) =>
+        (await fetch(`${own}/v1/streams/pages`, { headers: { origin: from } })).status;
+      expect([await statusFor(origin), await statusFor('http://localhost:1')]).toEqual([200, 403]);
+    }
+
+    const second = dev(set, `h.js=pages/b --cors-origin ${origin},http://localhost:1`, files);
+    await second.prints('Ctrl-C');
+    expect(second.stdout.text.match(/does not allow \S+/g)).toEqual([
+      'does not allow http://localhost:1;',
+    ]);
+    await second.stop();
+    expect(await dev(set, 'h.js=pages/c --cors-origin *', files).ended).toBe(2);
+  });
+
+  test('SS12: --super-stream makes dev and trace choose the super stream of a shared name', async () => {
+    const client = connect({ url, onWarning() {} });
+    await client.stream('both').publish({ text: 'in stream', key: 'k' }, { create: true });
+    await client.superStream('both').declare({ partitions: 2 });
+    await client.superStream('both').publish({ text: 'in partition', key: 'k' });
+    await client.stream('plain').publish({ text: 'in plain' }, { create: true });
+    const files = { 'h.js': 'export const handler = ({ Records }) => Records[0].body;' };
+
+    await dev(url, 'h.js both a', files).prints('returned "in stream"');
+    await dev(url, 'h.js both b --super-stream', files).prints('returned "in partition"');
+    const { prints } = dev(url, 'h.js=both/c h.js=plain/c h.js=both-jobs --super-stream', files);
+    await prints('[both/c] returned "in partition"');
+    await prints('[plain/c] returned "in plain"');
+    await prints('queue both-jobs is pushed');
+    const trace = async (flags) => (await runCli(`trace both --key k --url ${url}${flags}`)).out;
+    expect(await trace('')).toContain('in stream');
+    expect(await trace(' --super-stream')).toContain('in partition');
   });
 
   test('DV1: creates or leaves out what varve.yaml takes from another application', async () => {

@@ -13,6 +13,7 @@ import { isLoopback } from '../../client/hosts.ts';
 import type { Push } from '../../client/push.ts';
 import { THROWN_HEADER } from '../../core/push/target.ts';
 import { optional } from '../../health/loading.ts';
+import { originsOf, warnOfRefusedOrigins } from '../dev/cors-origins.ts';
 import { type HandlerArguments, handlersOf } from '../dev/handler-arguments.ts';
 import {
   type CalledRecord,
@@ -57,6 +58,7 @@ export function addDev(program: Command, context: Context): void {
     .usage('[options] <file> [stream] [group] | <file[#export]=stream/group or queue>...')
     .description('run handlers on local groups or queues, and reload them on save')
     .option('--queue <name>', 'a queue, instead of [stream] [group]')
+    .option('--super-stream', '[stream] names a super stream')
     .option('--handler <name>', 'the exported function', 'handler')
     .option(
       '--start <position>',
@@ -69,6 +71,11 @@ export function addDev(program: Command, context: Context): void {
       '--external <package>',
       'do not bundle this package; repeatable',
       (name: string, all: string[] = []) => [...all, name],
+    )
+    .option(
+      '--cors-origin <origin>',
+      'allow a browser origin on the server that it starts; repeatable (VARVE_CORS_ORIGINS)',
+      (origin: string, all: string[] = []) => [...all, origin],
     )
     .addHelpText(
       'after',
@@ -86,12 +93,16 @@ export function addDev(program: Command, context: Context): void {
       }));
       if (flags.timeout < 1_000 || flags.timeout > TARGET_TIMEOUT_MS)
         throw new UsageError('--timeout must be from 1s to 5m');
-      const server = await startIfMissing(context);
+      const origins = originsOf(context, flags.corsOrigin);
+      const server = await startIfMissing(context, origins);
       await developAll(context, handlers, server).finally(() => server?.close());
     });
 }
 
-async function startIfMissing(context: Context): Promise<Server | undefined> {
+async function startIfMissing(
+  context: Context,
+  origins: readonly string[],
+): Promise<Server | undefined> {
   const { url } = context.address;
   const { hostname, port } = new URL(url);
   if (!isLoopback(hostname))
@@ -102,13 +113,17 @@ async function startIfMissing(context: Context): Promise<Server | undefined> {
     () => false,
     ({ cause }) => cause?.code === 'ECONNREFUSED',
   );
-  if (!isMissing) return undefined;
+  if (!isMissing) {
+    await warnOfRefusedOrigins(context, origins);
+    return undefined;
+  }
   const onLog = (line: string) => {
     const text = describeLogLine(line);
     if (text) context.warn(text);
   };
   const server = await startServer({
     port: Number(port || 80),
+    args: origins.map((origin) => `--cors-origin=${origin}`),
     ...(!context.options.json && { onLog }),
   });
   await context.print(
@@ -143,7 +158,14 @@ async function ownerArguments({ client }: Context, options: DevOptions): Promise
   if (source === undefined) return options;
   const [, stream, group] = /^(.+)\/([^/]+)$/s.exec(source) ?? [];
   const kind = await kindOf(client, source);
-  if (stream !== undefined && kind !== 'queue') return { stream, group };
+  // Of several handlers, only some may have a super stream.
+  const isOneOfSeveral = options.label !== undefined;
+  if (stream !== undefined && kind !== 'queue') {
+    const superStream =
+      options.superStream === true &&
+      (!isOneOfSeveral || (await optional(client.superStream(stream).describe())) !== undefined);
+    return { stream, group, superStream };
+  }
   if (
     kind === 'super stream' ||
     (kind === 'stream' && (await optional(client.stream(source).describe())))
@@ -151,7 +173,8 @@ async function ownerArguments({ client }: Context, options: DevOptions): Promise
     throw new UsageError(
       `${source} is a ${kind}; add its group, as in ${options.file}=${source}/GROUP`,
     );
-  return { queue: source, stream: undefined, group: undefined };
+  const superStream = options.superStream === true && !isOneOfSeveral;
+  return { queue: source, stream: undefined, group: undefined, superStream };
 }
 
 async function develop(
@@ -207,11 +230,12 @@ async function develop(
 
 async function requireNoTarget(
   target: Push,
-  { queue, stream, group }: OwnerArguments,
+  { queue, stream, group, superStream }: OwnerArguments,
 ): Promise<void> {
   const existing = await optional(target.describe());
   if (existing === undefined) return;
-  const words = (queue === undefined ? [stream, group] : ['--queue', queue])
+  const flags = superStream ? ['--super-stream'] : [];
+  const words = (queue === undefined ? [stream, group, ...flags] : ['--queue', queue])
     .map(shellWord)
     .join(' ');
   const origin = existing.url?.includes(PATH)

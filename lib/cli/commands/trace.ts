@@ -14,6 +14,7 @@ export function addTrace(program: Command, context: Context): void {
   program
     .command('trace <stream>')
     .description('show messages with their state in every group')
+    .option('--super-stream', '<stream> names a super stream')
     .option('-k, --key <key>', 'the messages with this key')
     .addOption(
       new Option('--offset <offset>', 'the message at this offset')
@@ -23,13 +24,21 @@ export function addTrace(program: Command, context: Context): void {
     .option('--from <position>', 'search from an offset, -100, 1h or a time', position)
     .option('-n, --limit <count>', 'stop after this many', integer)
     .addHelpText('after', examples('trace orders --key customer-7', 'trace orders --offset 42'))
-    .action((stream, options) => trace(context, stream, options));
+    .action((stream, { superStream, ...options }) =>
+      trace(context, { name: stream, superStream }, options),
+    );
 }
 
-async function trace(context: Context, name: string, options: TraceOptions): Promise<void> {
+interface Source {
+  readonly name: string;
+  readonly superStream: boolean | undefined;
+}
+
+async function trace(context: Context, source: Source, options: TraceOptions): Promise<void> {
   const { client } = context;
+  const { name } = source;
   if (!('key' in options || 'offset' in options)) throw new UsageError('give --key or --offset');
-  const streams = await streamsOf(context, name, options);
+  const streams = await streamsOf(context, source, options);
   const limit = ('key' in options && options.limit) || Number.POSITIVE_INFINITY;
   let found = 0;
   for (const stream of streams) {
@@ -47,10 +56,10 @@ async function trace(context: Context, name: string, options: TraceOptions): Pro
 
 async function streamsOf(
   { client }: Context,
-  name: string,
+  { name, superStream }: Source,
   options: TraceOptions,
 ): Promise<readonly string[]> {
-  if ((await kindOf(client, name)) !== 'super stream') return [name];
+  if (!superStream && (await kindOf(client, name)) !== 'super stream') return [name];
   if (!('key' in options)) throw new UsageError(`--offset needs a partition, such as ${name}-0`);
   const source = client.superStream(name);
   const { binding_keys, partitions } = await source.describe();
