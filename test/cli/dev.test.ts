@@ -242,7 +242,8 @@ describe('varve dev', { timeout: 90_000 }, () => {
       'node_modules/@next/env/index.js': `module.exports = (path, target = process.env) => {
         const before = { ...target }; const isUnset = (name) => before[name] === undefined; ${load} }`,
       'node_modules/framework/index.js': `module.exports = (path, target = process.env) => {
-        const isUnset = (name) => !(name in target); ${load} }`,
+        const isUnset = (name) => require('is-unset')(target, name); ${load} }`,
+      'node_modules/is-unset/index.js': 'module.exports = (target, name) => !(name in target);',
     });
 
     const raw = `db://$\{DB}`;

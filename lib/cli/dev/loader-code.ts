@@ -40,28 +40,24 @@ export class LoaderCode {
   /** Call while a file of variables is being read. */
   noteRead(): void {
     this.#hasRead = true;
-    const scripts = getCallSites(FRAMES_MAX, { sourceMap: true }).map((site) => site.scriptName);
-    const ownFolder = dirname(scripts[0] ?? '');
-    for (const script of scripts.filter((one) => dirname(one) !== ownFolder)) {
-      const name = packageOf(script);
-      // A package that has only called the handler's code is no reader.
-      if (name === undefined) return;
-      this.#readers.add(name);
-    }
+    for (const name of callingPackages()) this.#readers.add(name);
   }
 
   /** `depth` counts the frames between this method and the code that looks the variable up. */
   kindOfLookup(variable: string, depth: number): LookupKind {
     const site = getCallSites(depth + 2, { sourceMap: false })[depth + 1];
-    const original = getCallSites(depth + 2, { sourceMap: true })[depth + 1];
-    if (site === undefined || original === undefined) return 'use';
+    if (site === undefined) return 'use';
     const lines = this.#linesOf(site.scriptName);
     const statement = statementAt(lines, site);
     if (new RegExp(`\\b${variable}\\b`).test(statement))
       return kindOfStatement(statement, variable);
-    const name = packageOf(original.scriptName);
-    if (name !== undefined)
-      return LOADER_PACKAGE.test(name) || this.#readers.has(name) ? 'loader' : 'use';
+    const packages = callingPackages();
+    if (packages.length > 0) {
+      const isLoader = packages.some(
+        (name) => LOADER_PACKAGE.test(name) || this.#readers.has(name),
+      );
+      return isLoader ? 'loader' : 'use';
+    }
     const first = Math.max(site.lineNumber - 1 - NEARBY_LINES, 0);
     const nearby = lines.slice(first, site.lineNumber + NEARBY_LINES).join('\n');
     return this.#hasRead && setsVariables(nearby, statement) ? 'loader' : 'use';
@@ -85,8 +81,17 @@ function statementAt(
   return text.slice(start).split(';', 1)[0] ?? '';
 }
 
-function packageOf(script: string): string | undefined {
-  return PACKAGE_FOLDER.exec(script.replaceAll('\\', '/'))?.[1];
+/** The packages at the top of the stack. One further down has only called the handler's code. */
+function callingPackages(): readonly string[] {
+  const scripts = getCallSites(FRAMES_MAX, { sourceMap: true }).map((site) => site.scriptName);
+  const ownFolder = dirname(scripts[0] ?? '');
+  const packages: string[] = [];
+  for (const script of scripts.filter((one) => dirname(one) !== ownFolder)) {
+    const name = PACKAGE_FOLDER.exec(script.replaceAll('\\', '/'))?.[1];
+    if (name === undefined) break;
+    packages.push(name);
+  }
+  return packages;
 }
 
 /** For a statement that names the variable. Names have no character that needs an escape. */
