@@ -213,6 +213,22 @@ test('CP7: it warns of a group with a hold, unless it may not list the groups', 
   expect(await varve('copy a b')).toMatchObject({ code: 0, err: '' });
 });
 
+test('CP3: a following copy stops if a restore between its reads leaves it past the end', async () => {
+  const { fill } = start('embedded');
+  await fill('a', 'ab');
+  const send = fetch;
+  let isRestored = false;
+  vi.stubGlobal('fetch', async (input, init) => {
+    if (isRestored && input.includes('/a/messages'))
+      return await send(input.replace('from=2', 'from=3'), init);
+    const response = await send(input, init);
+    isRestored ||= init.method === 'POST';
+    if (!(isRestored && input.endsWith('/a'))) return response;
+    return Response.json({ ...(await response.json()), restores: [{ at: 5, next: 1 }] });
+  });
+  expect((await varve('copy a b --create --follow')).err).toMatch(/was restored.*--from 1/);
+});
+
 test('CP3: a start past the end fails at once, unless the copy follows', async () => {
   const { client, fill, texts } = start('embedded');
   await fill('a', 'ab');

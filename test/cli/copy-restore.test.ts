@@ -46,6 +46,8 @@ test('CP3: a restore stops only the copies that are past its point', {
   await fill('s', 'x');
   await copy('s past --create');
   await copy('s passed --create --key a');
+  const overtaken = copy('s overtaken --create --follow');
+  await expect.poll(() => texts('overtaken').catch(String), { timeout: 30_000 }).toBe('abcx');
   await source.close();
   source = await startServer({ data: backup, port: Number(new URL(url).port) });
 
@@ -57,6 +59,7 @@ test('CP3: a restore stops only the copies that are past its point', {
       });
   };
   await expectStopped();
+  expect((await overtaken).err).toMatch(/was restored.*--from 3/);
   for (const letters of ['de', 'fg']) {
     await fill('s', letters);
     await fill('idle', letters);

@@ -54,7 +54,7 @@ test('CP1: a copy keeps every part of a message, and a copy of it the first time
     out: '1 copied, at offset 2 of 2',
   });
   await varve('copy parts2 parts3 --create');
-  const [, { offset: _, timestamp, ...fields }] = await all('parts');
+  const [, { offset: _, sourceId: _source, timestamp, ...fields }] = await all('parts');
   for (const [stream, offset] of [
     ['parts2', 1],
     ['parts3', 0],

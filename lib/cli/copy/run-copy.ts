@@ -64,7 +64,7 @@ export async function* runCopy(request: CopyRequest): AsyncGenerator<CopyProgres
   const { source, target, selection, signal, follow = false } = request;
   const limited = retryingOf(target.context, RETRY_DEFAULTS.attempts);
   const retrying = follow ? lasting(limited, signal) : limited;
-  const stream = source.context.connect(retrying.policy.attempts, signal).stream(source.name);
+  const stream = sourceOf(request, retrying.policy.attempts);
   const plan = await planCopy(stream, request);
   const { copyId, destination, records, from } = plan;
   const warnings = new Set<string>();
@@ -105,6 +105,12 @@ export async function* runCopy(request: CopyRequest): AsyncGenerator<CopyProgres
     const { stored: copied, duplicates } = writer.totals;
     yield { copied, duplicates, next: page.next, source_next: end };
   }
+}
+
+/** A follower's endless retries of a position past the end would hide the restore that caused it. */
+function sourceOf({ source, follow, signal }: CopyRequest, attempts: number): Stream {
+  const finalCode = follow ? 'offset_past_tail' : undefined;
+  return source.context.connect(attempts, signal, finalCode).stream(source.name);
 }
 
 interface Copyable {

@@ -90,26 +90,26 @@ export async function* checkedPages(
   while (rest !== undefined) rest = yield* pagesUntilRestore(stream, rest);
 }
 
-/** Returns what is left after a restore. The check follows a page's read, so that it sees any restore before it. */
+/** Returns what is left after a restore, or while a follower is past the end. The check follows a page's read, so that it sees any restore before it. */
 async function* pagesUntilRestore(
   stream: Stream,
   options: SourceOptions,
 ): AsyncGenerator<CheckedPage, SourceOptions | undefined> {
   const { origin, reached } = options;
   let { from, limit = Number.POSITIVE_INFINITY } = options.selection;
-  const restAfterRestore = (info: StreamInfo): SourceOptions | undefined => {
-    const current = requireOrigin(info, origin, {
+  const restOf = (info: StreamInfo): SourceOptions => ({
+    ...options,
+    origin: requireOrigin(info, origin, {
       complete: Math.max(from, reached.complete),
       stored: Math.max(from, reached.stored),
-    });
-    if (current.restoredAt === origin.restoredAt) return undefined;
-    return { ...options, origin: current, selection: { ...options.selection, from, limit } };
-  };
+    }),
+    selection: { ...options.selection, from, limit },
+  });
   try {
     for await (const page of pagesOf(stream, options)) {
       const info = await stream.describe();
-      const rest = restAfterRestore(info);
-      if (rest !== undefined) return rest;
+      const rest = restOf(info);
+      if (rest.origin.restoredAt !== origin.restoredAt) return rest;
       yield { page, origin, end: info.next };
       from = page.next;
       limit -= page.count;
@@ -117,8 +117,10 @@ async function* pagesUntilRestore(
     return undefined;
   } catch (error) {
     if (!(error instanceof ClientError && ORIGIN_CODES.includes(error.code))) throw error;
-    const rest = restAfterRestore(await stream.describe());
-    if (rest === undefined) throw error;
+    const rest = restOf(await stream.describe());
+    if (rest.origin.restoredAt !== origin.restoredAt) return rest;
+    if (!(options.follow && error.code === 'offset_past_tail')) throw error;
+    await sleep(EMPTY_ROUND_MS_MIN, undefined, { signal: options.signal });
     return rest;
   }
 }

@@ -144,8 +144,8 @@ export class Context {
     }
   }
 
-  /** A further client, with its own number of attempts. The signal ends its retries. */
-  connect(attempts?: number, signal?: AbortSignal): Client {
+  /** A further client, with its own number of attempts. The signal ends its retries. It never retries `finalCode`. */
+  connect(attempts?: number, signal?: AbortSignal, finalCode?: string): Client {
     const { url, login } = this.address;
     let isReachable = false;
     return connect({
@@ -165,6 +165,7 @@ export class Context {
       onRetry: ({ error, failures }) => {
         signal?.throwIfAborted();
         isReachable ||= error.sideEffects === 'possible';
+        if (error.code === finalCode) throw error;
         if (failures !== FIRST_CONTACT_ATTEMPTS) return;
         if (!isReachable) throw error;
         this.warn(`${error.message}; retrying`);
