@@ -16,9 +16,10 @@ const PARTITIONS_MAX = 4;
 
 function hasWaitingSuccessors({ settings, lag, ready, inflight, deferred }: GroupInfo): boolean {
   if (ready + inflight === 0) return false;
-  if (settings['ordering'] === 'key') return deferred > 0;
-  if (settings['ordering'] === 'stream') return lag.messages + deferred > 0;
-  const hasOthers = lag.messages > inflight || ready + inflight > 1;
+  // A retry can share its claim with its successors.
+  if (settings['ordering'] === 'key') return deferred > 0 || inflight > 1;
+  const hasOthers = lag.messages + deferred > 0 || ready + inflight > 1;
+  if (settings['ordering'] === 'stream') return hasOthers;
   return settings['mode'] === 'single_active' && isZeroBackoff(settings['backoff']) && hasOthers;
 }
 

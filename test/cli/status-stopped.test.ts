@@ -62,7 +62,8 @@ describe.each(STORES)('%s', (store) => {
   ] as const)(
     'S24: names the message that a group with %j retries, and passes the check',
     async ([settings, isPartitioned, place], { api }) => {
-      await failSecond(await groupOf(api, settings, isPartitioned), 3);
+      const group = await groupOf(api, settings, isPartitioned);
+      await failSecond(group, 3);
       const status = statusOf(api);
       expect((await status()).row.advice).toBeUndefined();
       await api.clock.advance(MINUTE_MS);
@@ -73,6 +74,8 @@ describe.each(STORES)('%s', (store) => {
         `s/g has stopped at ${place}, which has failed 3 times: TypeError: total is\\nundefined;`,
       );
       expect([code, row]).toMatchObject([0, { state: 'waiting', failing: true }]);
+      await receive(group, 10);
+      expect((await status()).row.advice).toEqual(row.advice);
     },
   );
 
