@@ -1,7 +1,6 @@
 /** Read plans: presigned URLs that let a reader fetch objects directly from the store. */
 
 import * as z from 'zod';
-import { permitsView } from '../../core/access/permission.ts';
 import { authorizeView } from '../../services/access/authorize.ts';
 import { planRead } from '../../services/read/plan-read.ts';
 import { POSITION_ERRORS, STREAM_ERRORS } from '../openapi/operation.ts';
@@ -57,7 +56,7 @@ export const readPlanRoute = defineRoute({
   method: 'POST',
   path: '/v1/streams/:stream/read-plan',
   permission: 'read',
-  alsoAdmits: permitsView,
+  admitsView: 'all_keys',
   tag: 'Read',
   summary: 'Get presigned URLs for a direct read',
   description:

@@ -7,7 +7,7 @@ import type * as z from 'zod';
 import type { Permission, Principal } from '../../core/access/permission.ts';
 import { isResourceGrant } from '../../core/access/permission.ts';
 import { parseQueueName } from '../../core/log/ids.ts';
-import { authorize } from '../../services/access/authorize.ts';
+import { authorize, authorizeViewer, type ViewExtent } from '../../services/access/authorize.ts';
 import { authorizeOwner, usesEveryQueue } from '../../services/access/exclusive-queues.ts';
 import type { Components } from '../../services/components.ts';
 import { auditRequest, authenticate, enforceRateLimit } from '../access/guard.ts';
@@ -74,6 +74,8 @@ interface RouteDefinition<Path extends string, Query extends z.ZodObject, Body, 
   readonly ignoresQuery?: true;
   /** Admits a caller who lacks `permission` on the resource. */
   readonly alsoAdmits?: (principal: Principal, name: string) => boolean;
+  /** Admits a caller who has `view` on the resource instead of `read`. */
+  readonly admitsView?: ViewExtent;
   /** Audits the route although its permission is not an administrative one. */
   readonly administrative?: true;
   readonly body?: BodyDefinition<Body>;
@@ -135,12 +137,28 @@ export function defineRoute<Path extends string, Query extends z.ZodObject, Body
 
 type Guards = Pick<
   RouteDefinition<string, z.ZodObject, unknown, unknown>,
-  'id' | 'method' | 'path' | 'permission' | 'alsoAdmits' | 'administrative' | 'mayBeMissing'
+  | 'id'
+  | 'method'
+  | 'path'
+  | 'permission'
+  | 'alsoAdmits'
+  | 'admitsView'
+  | 'administrative'
+  | 'mayBeMissing'
 >;
 
 /** Adds access control, auditing and error responses to a handler. */
 function guarded(
-  { id: operation, method, path, permission, alsoAdmits, administrative, mayBeMissing }: Guards,
+  {
+    id: operation,
+    method,
+    path,
+    permission,
+    alsoAdmits,
+    admitsView,
+    administrative,
+    mayBeMissing,
+  }: Guards,
   handle: Route['run'],
 ): Route['run'] {
   const parameters = parametersOf(path);
@@ -176,7 +194,8 @@ function guarded(
   };
 
   async function admit({ principal, components }: RouteRequest, name?: string): Promise<void> {
-    if (name === undefined || !alsoAdmits?.(principal, name))
+    if (name !== undefined && admitsView) authorizeViewer(principal, name, admitsView);
+    else if (name === undefined || !alsoAdmits?.(principal, name))
       authorize(principal, permission, name);
     if (resource !== 'queue' || permission === 'write' || usesEveryQueue(principal)) return;
     const queue = parseQueueName(name ?? '');

@@ -2,12 +2,15 @@
 
 import type { Permission, Principal, ResourceGrant } from '../../core/access/permission.ts';
 import {
+  grantsOf,
+  hasViewOn,
   isResourceGrant,
   permits,
   permitsByKey,
   permitsEveryName,
   permitsView,
   remainingMs,
+  type TokenPrincipal,
 } from '../../core/access/permission.ts';
 import {
   type DeadLetterTarget,
@@ -41,6 +44,28 @@ export function authorize(principal: Principal, permission: Permission, name?: s
     isResourceGrant(permission) &&
     permitsByKey(principal, permission, { exchange: name });
   throw lacks(principal, isKeyed ? `${needed} without a routing-key part` : needed);
+}
+
+/** Whether a read admits a `view` scope that has a key, or only one for all messages. */
+export type ViewExtent = 'any_key' | 'all_keys';
+
+/** Admits a caller to a read. One that has only `view` is often a browser, so its denial names `view` first (SPEC A18). */
+export function authorizeViewer(principal: Principal, name: string, extent: ViewExtent): void {
+  if (permitsView(principal, name) || (extent === 'any_key' && hasViewOn(principal, name))) return;
+  const resource = quote(name);
+  if (hasViewOn(principal, name))
+    throw lacks(principal, `a view scope for all keys of ${resource}, or a read scope`);
+  const ineffective = ineffectiveView(principal);
+  if (ineffective === undefined && !grantsOf(principal).includes('view'))
+    authorize(principal, 'read', name);
+  const reason = ineffective ? `; ${quote(ineffective.scope)} ${ineffective.note}` : '';
+  throw lacks(principal, `a view scope for ${resource}, or a read scope${reason}`);
+}
+
+function ineffectiveView(principal: Principal): TokenPrincipal['scopeNotes'][number] | undefined {
+  if (principal.kind !== 'token') return undefined;
+  const { scopes, scopeNotes } = principal;
+  return scopeNotes.find(({ scope }) => scope.startsWith('view:') && !scopes.includes(scope));
 }
 
 /** For a read that admits `view`. A consumer's stored offset needs `read` (SPEC A18). */

@@ -94,6 +94,20 @@ test('A18: view stores no offset, and reads no queue', async () => {
   expect((await call('view:*/jobs', 'GET /v1/streams/jobs/messages')).status).toBe(404);
 });
 
+test.each([
+  ['view:*/other', /lacks a view scope for "feed", or a read scope$/],
+  [
+    'view:*/feed/',
+    /lacks a view scope for "feed", or a read scope; "view:\*\/feed\/" grants nothing/,
+  ],
+  ['view:*/feed/ada', /lacks a view scope for all keys of "feed"/],
+  ['read:*/other', /lacks a read scope for "feed"$/],
+])('A18: the denial of a read plan to %s names the scope to add', async (scope, expected) => {
+  const call = await openFeed();
+  const denial = await call(scope, 'POST /v1/streams/feed/read-plan');
+  expect(denial.json().detail).toMatch(expected);
+});
+
 test('A18: a key is literal, and a blank or wildcard one is explained', async () => {
   const call = await openFeed();
   expect((await call('view:*/feed/a%2A%2F%20%2B', `${READ}?key=a*/+%2B`)).text).toContain('odd');
