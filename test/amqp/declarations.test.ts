@@ -229,6 +229,14 @@ base(
   },
 );
 
+base('T3: a length limit far below a segment is logged once', async () => {
+  const { api, ch } = await start('lavinmq');
+  const options = { arguments: { ...STREAM.arguments, 'x-max-length': 10 } };
+  await ch.assertQueue('s', options);
+  await ch.assertQueue('s', options);
+  expect(api.warnings).toMatchObject([{ event: 'limit_below_segment', stream: 's' }]);
+});
+
 base.each([
   ['lavinmq', 'old', 'c'],
   ['rabbitmq', 'new', 'a'],
