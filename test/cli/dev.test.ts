@@ -226,7 +226,7 @@ describe('varve dev', { timeout: 90_000 }, () => {
       'shared.js': `${start} dotenv.config({ path: ${path('.env')} }); ${handler}`,
       'never.js': `${start} if (process.env.NEVER) dotenv.config(); ${handler}`,
       'local.js': `${start} dotenv.config({ path: ${path('.env.development')} }); ${handler}`,
-      'expand.js': `${start} import { expand } from 'dotenv-expand';
+      'expand.js': `${start} import expand from 'expander';
         expand(dotenv.config({ path: [${path('.env.development')}, ${path('.env')}] })); ${handler}`,
       'snapshot.js': `${start} import load from '@next/env'; load(${path('.env.development')}); ${handler}`,
       'framework.js': `${start} import load from 'framework'; load(${path('.env.development')}); ${handler}`,
@@ -238,7 +238,9 @@ describe('varve dev', { timeout: 90_000 }, () => {
       '.env': `DB=dev\nURL=db://$\{DB}`,
       '.env.development': 'DB=other',
       'node_modules/dotenv': new URL('../../node_modules/dotenv', import.meta.url),
-      'node_modules/dotenv-expand': new URL('../../node_modules/dotenv-expand', import.meta.url),
+      'node_modules/expander/index.js': String.raw`module.exports = ({ parsed }, env = process.env) => {
+        for (const [name, value] of Object.entries(parsed))
+          if (env[name] === value) env[name] = value.replace(/\$\{(\w+)}/, (_, other) => env[other]); }`,
       'node_modules/@next/env/index.js': `module.exports = (path, target = process.env) => {
         const before = { ...target }; const isUnset = (name) => before[name] === undefined; ${load} }`,
       'node_modules/framework/index.js': `module.exports = (path, target = process.env) => {
