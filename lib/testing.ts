@@ -1,5 +1,4 @@
 /** `varve/testing`: builds the event that a push target gets, with the service's own encoder (SPEC DV2). */
-import { createHash } from 'node:crypto';
 import { invalid } from './client/client-error.ts';
 import { Message } from './client/message.ts';
 import { type Warn, warnOnConsole, warnOnce } from './client/options.ts';
@@ -107,7 +106,7 @@ export function pushEvent(
     'queue' in options
       ? { stream: nameOf(options.queue) }
       : { stream: nameOf(options.stream ?? 'test'), group: options.group ?? 'test' };
-  const { sourceId = createHash('md5').update(names.stream).digest('hex') } = options;
+  const { sourceId = `source-of-${names.stream}` } = options;
   const source = {
     ...names,
     sourceId,

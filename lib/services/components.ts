@@ -16,6 +16,7 @@ import type { MessageKeys } from './groups/message-keys.ts';
 import type { OpenRows } from './groups/open-rows.ts';
 import type { ReceiveBatchers } from './groups/receive/receive-batcher.ts';
 import type { AppendQueue } from './publish/append-queue.ts';
+import type { SharedScans } from './read/shared-scans.ts';
 import type { DueAlarm } from './shared/due-alarm.ts';
 import type { KeyedMutex } from './shared/keyed-mutex.ts';
 import type { LogMetrics } from './shared/log-metrics.ts';
@@ -27,6 +28,7 @@ export interface Components extends StorePorts {
   readonly openRows: OpenRows;
   readonly groupWatches: GroupWatches;
   readonly receiveBatchers: ReceiveBatchers;
+  readonly sharedScans: SharedScans;
   readonly sweeps: KeyedMutex;
   /** By stream id and index key. */
   readonly expiryHints: LRUCache<string, ExpiryHints>;

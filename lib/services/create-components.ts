@@ -12,6 +12,7 @@ import { MessageKeys } from './groups/message-keys.ts';
 import { OpenRows } from './groups/open-rows.ts';
 import { ReceiveBatchers } from './groups/receive/receive-batcher.ts';
 import { type AppendQueueOptions, createAppendQueue } from './publish/append-queue.ts';
+import { SharedScans } from './read/shared-scans.ts';
 import { DueAlarm } from './shared/due-alarm.ts';
 import { KeyedMutex } from './shared/keyed-mutex.ts';
 import type { LogMetrics } from './shared/log-metrics.ts';
@@ -67,6 +68,7 @@ export function createComponents(dependencies: ComponentDependencies): Component
       metrics,
     }),
     waker,
+    sharedScans: new SharedScans(log),
     sweeps: new KeyedMutex(),
     expiryHints: new LRUCache({
       maxSize: EXPIRY_HINTS_MAX,

@@ -21,6 +21,7 @@ import { measureClients } from './rows/clients.ts';
 import { COPY_EVENTS, measureCopy } from './rows/copy.ts';
 import { CROWD_ROWS } from './rows/crowds.ts';
 import { measureExpiries } from './rows/expiries.ts';
+import { FEED_ROWS } from './rows/feeds.ts';
 import { measureColdPublish, measureFunctionStart } from './rows/function-start.ts';
 import { measureJobs } from './rows/jobs.ts';
 import { measureMqtt } from './rows/mqtt.ts';
@@ -175,6 +176,7 @@ async function runStandalone(only: string, place) {
       'memory of the idle package': measurePackageMemory,
       [`varve copy of ${COPY_EVENTS} events`]: measureCopy,
       ...CROWD_ROWS,
+      ...FEED_ROWS,
     }),
   };
   const results = [];
@@ -182,7 +184,7 @@ async function runStandalone(only: string, place) {
     if (!row.includes(only)) continue;
     progress(row);
     // The other rows measure what this checkout builds.
-    const baseline = row in CROWD_ROWS ? place.baseline : undefined;
+    const baseline = row in CROWD_ROWS || row in FEED_ROWS ? place.baseline : undefined;
     const measured = await measureBeside(row, { ...place, baseline }, measureRow);
     for (const result of measured) tell(result);
     results.push(...measured);

@@ -17,8 +17,9 @@ import { detached } from './detached-chunk.ts';
 import { HeartbeatTimer } from './heartbeat-timer.ts';
 import { offsetTrimmed } from './locate-start.ts';
 import type { PageMetadata, ReadRequest } from './read-messages.ts';
-import type { PageRequest, ReadPage } from './read-page.ts';
-import { createScan, readMatchingPage, type Scan } from './scan-page.ts';
+import { type PageRequest, type ReadPage, readPage } from './read-page.ts';
+import { createScan } from './scan-page.ts';
+import type { LiveScanner } from './shared-scans.ts';
 import { type StartedReader, startReader } from './start-reader.ts';
 
 /** About one socket buffer, so that a hundred slow followers use only a few MiB. */
@@ -98,7 +99,9 @@ export async function followStream(
           ? sendEvent
           : watchRewind(components, { state, name: consumer.name, generation }, sendEvent);
       const scan = filtering && createScan(filtering, components.clock, signal);
-      const options = { components, request, streamId: state.streamId, signal, send, scan };
+      const { streamId } = state;
+      const scanner = scan && components.sharedScans.open(streamId, scan);
+      const options = { components, request, streamId, signal, send, scanner };
       await new Follower(options, { from, progress }).run();
     },
   };
@@ -145,7 +148,7 @@ interface FollowerOptions {
   readonly streamId: StreamId;
   readonly signal: AbortSignal;
   readonly send: SendEvent;
-  readonly scan: Scan | undefined;
+  readonly scanner: LiveScanner | undefined;
 }
 
 interface SharedRead {
@@ -172,9 +175,9 @@ class Follower {
   ) {
     this.#options = options;
     // A reader with `until` needs a fresh tail to tell that it is done.
-    this.#sharesReads = options.scan === undefined && options.request.untilMs === undefined;
+    this.#sharesReads = options.request.untilMs === undefined;
     this.#watch = options.components.waker.watch(options.streamId, {
-      sharesReads: this.#sharesReads,
+      sharesReads: this.#sharesReads && options.scanner === undefined,
     });
     this.#heartbeat = new HeartbeatTimer(options.components.clock, options.signal);
     this.#from = start.from;
@@ -190,6 +193,7 @@ class Follower {
       followers.add(-1);
       this.#heartbeat.close();
       this.#watch.close();
+      this.#options.scanner?.close();
     }
   }
 
@@ -242,6 +246,8 @@ class Follower {
 
   #read(wake: object | undefined): Promise<ReadPage> | ReadPage {
     const request = this.#pageRequest();
+    const { scanner } = this.#options;
+    if (scanner) return scanner.read(request, this.#sharesReads ? wake : undefined);
     if (wake === undefined || !this.#sharesReads) return readDetached(this.#options, request);
     const latest = SHARED_READS.get(wake);
     if (latest !== undefined && isSameRead(latest.request, request)) return latest.page;
@@ -344,7 +350,7 @@ function isSameRead(one: PageRequest, other: PageRequest): boolean {
   );
 }
 
-async function readDetached({ components, scan }: FollowerOptions, request: PageRequest) {
-  const page = await readMatchingPage(components.log, request, scan);
+async function readDetached({ components }: FollowerOptions, request: PageRequest) {
+  const page = await readPage(components.log, request);
   return { ...page, chunks: page.chunks.map(detached) };
 }

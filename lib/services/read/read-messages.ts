@@ -4,13 +4,14 @@ import type { Gap } from '../../core/log/position.ts';
 import type { Restorable } from '../../core/log/restores.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { StoredBlock, StoredChunk } from '../../ports/log-store.ts';
-import type { Watch } from '../../ports/waker.ts';
+import type { StreamWatch } from '../../ports/waker.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import type { Components } from '../components.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { type LocatedStart, offsetTrimmed } from './locate-start.ts';
 import type { ReadPage } from './read-page.ts';
 import { createScan, type Filtering, readMatchingPage, type Scan } from './scan-page.ts';
+import type { LiveScanner } from './shared-scans.ts';
 import {
   afterOffsetCommit,
   type ReaderRequest,
@@ -101,7 +102,7 @@ async function readOrWait(
     signal,
   }: {
     readonly started: StartedReader;
-    readonly watch: Watch;
+    readonly watch: StreamWatch;
     readonly signal: AbortSignal;
   },
 ): Promise<MessagePage> {
@@ -109,8 +110,11 @@ async function readOrWait(
   const waiting = linkAbort(signal);
   let isWaiting = false;
   const scan = request.filtering && createScan(request.filtering, components.clock, waiting.signal);
+  const { streamId } = state;
+  const scanner =
+    scan && request.waitMs > 0 ? components.sharedScans.open(streamId, scan) : undefined;
   try {
-    const reader = { request, streamId: state.streamId, ...(scan && { scan }) };
+    const reader = { request, streamId, scan, scanner };
     // Start at the requested offset, so that a gap that has grown is reported as a single gap (SPEC O16).
     const from = start.gap === undefined ? start.offset : offset(start.gap.requested);
     let page = await readFrom(components, reader, { from, loadedState: state });
@@ -124,11 +128,14 @@ async function readOrWait(
       if (page.ended !== 'scan') await watch.changed(waiting.signal);
       // Stop reading for a client that has disconnected (SPEC LR5).
       if (signal.aborted) break;
-      page = await readFrom(components, reader, { from: page.next });
+      // A reader with `until` needs a fresh tail to tell that it is done.
+      const wake = request.untilMs === undefined ? watch.lastWake() : undefined;
+      page = await readFrom(components, reader, { from: page.next, wake });
     }
     return messagePage(page, start);
   } finally {
     if (isWaiting) components.metrics.waitingReaders.add(-1);
+    scanner?.close();
     waiting.end();
   }
 }
@@ -136,19 +143,22 @@ async function readOrWait(
 interface Reader {
   readonly request: ReadRequest;
   readonly streamId: StreamId;
-  readonly scan?: Scan;
+  readonly scan: Scan | undefined;
+  /** Set for a filtered long poll. */
+  readonly scanner: LiveScanner | undefined;
 }
 
 interface ReadStart {
   readonly from: Offset;
   /** Stream state that this request has just loaded. */
   readonly loadedState?: StreamState;
+  readonly wake?: object | undefined;
 }
 
 async function readFrom(
   { log }: Components,
-  { request, streamId, scan }: Reader,
-  { from, loadedState }: ReadStart,
+  { request, streamId, scan, scanner }: Reader,
+  { from, loadedState, wake }: ReadStart,
 ): Promise<ReadPage> {
   const { stream, limit, bytesMax, untilMs } = request;
   const pageRequest = {
@@ -161,7 +171,7 @@ async function readFrom(
     loadedState,
     firstBytesMax: Number.POSITIVE_INFINITY,
   };
-  const page = await readMatchingPage(log, pageRequest, scan);
+  const page = await (scanner?.read(pageRequest, wake) ?? readMatchingPage(log, pageRequest, scan));
   if (page.gap !== undefined && request.onGap === 'error') throw offsetTrimmed(page.gap);
   return page;
 }

@@ -51,7 +51,7 @@ export async function readPage(log: LogStore, request: PageRequest): Promise<Rea
 
 /** Retries from the new first offset if retention drops the start of the page concurrently. */
 export async function readPageBy(
-  log: LogStore,
+  log: Pick<LogStore, 'tail'>,
   request: PageRequest,
   take: TakeSlices,
 ): Promise<ReadPage> {

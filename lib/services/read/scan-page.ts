@@ -63,7 +63,13 @@ export async function readMatchingPage(
   return scan === undefined ? await readPage(log, request) : await scanPage(log, request, scan);
 }
 
-async function scanPage(log: LogStore, request: PageRequest, scan: Scan): Promise<ReadPage> {
+type ScanSource = Pick<LogStore, 'tail' | 'scanChunks'>;
+
+export async function scanPage(
+  log: ScanSource,
+  request: PageRequest,
+  scan: Scan,
+): Promise<ReadPage> {
   return await readPageBy(log, request, (from, { next: end }) =>
     collect(log, { ...request, from, end }, scan),
   );
@@ -75,7 +81,7 @@ interface CollectRequest extends PageRequest {
 
 /** Returns undefined if the start of the page is no longer stored. */
 async function collect(
-  log: LogStore,
+  log: ScanSource,
   request: CollectRequest,
   scan: Scan,
 ): Promise<Slices | LostMessages | undefined> {
@@ -123,7 +129,7 @@ function nextRoundBytes(bytes: number, tookMs: number): number {
 
 /** Returns undefined if nothing was scanned. */
 async function scanRound(
-  log: LogStore,
+  log: ScanSource,
   range: ChunkRange,
   filter: MessageFilter,
 ): Promise<ScannedChunks | LostMessages | undefined> {

@@ -121,6 +121,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(first).toEqual({
       status: 200,
       claim: expect.any(String),
+      source_id: expect.any(String),
       deadline: api.clock.nowMs() + LEASE_MS,
       member: 'm1',
       messages: range(0, 4).map((offset) => ({

@@ -29,6 +29,7 @@ describe.each(STORES)('a receive on a super stream, in %s', (store) => {
     expect(received).toEqual({
       status: 200,
       claim: expect.stringMatching(/^0\.[0-9a-f]{32}-[1-9]$/),
+      source_id: expect.any(String),
       deadline: api.clock.nowMs() + LEASE_MS,
       member: 'A',
       partition: 0,

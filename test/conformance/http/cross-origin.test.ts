@@ -53,7 +53,9 @@ describe('with listed origins', () => {
     await createStream(api);
     const { headers } = await api.call(`GET ${STREAM}/messages`, { headers: { origin: APP } });
 
-    expect(headers.get('vary')).toBe('Origin, Accept, Accept-Encoding, Authorization');
+    expect(headers.get('vary')).toBe(
+      'Origin, Accept, Accept-Encoding, Authorization, Varve-Source-Id',
+    );
   });
 
   test('A6: a listed origin may publish', async ({ api }) => {

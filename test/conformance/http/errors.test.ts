@@ -245,6 +245,7 @@ const ELSEWHERE: readonly ErrorCode[] = [
   'headers_too_large',
   'claim_lost',
   'consumer_rewound',
+  'stream_restored',
   'member_not_found',
   'too_many_claims',
   'push_enabled',

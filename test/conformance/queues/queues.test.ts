@@ -53,7 +53,7 @@ timed('Q2: an expired lease counts as a requeue', async ({ api }) => {
 
 test('Q2: get peeks at or removes waiting messages', async ({ api }) => {
   const q = await newQueue(api, 'q');
-  expect(await q.post('get')).toEqual({ messages: [], depth: 0 });
+  expect(await q.post('get')).toEqual({ messages: [], source_id: expect.any(String), depth: 0 });
   await q.publish('leased', 'a');
   await q.receive({ max: 1 });
   const messages = [{ text: 'a', redelivered: false }];

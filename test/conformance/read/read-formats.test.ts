@@ -175,7 +175,7 @@ describe.for(FORMATS)('as %s', (format) => {
     const { headers } = await read(api, { as: format, limit: 1 });
 
     expect(headers.get('cache-control')).toBe('no-store');
-    expect(headers.get('vary')).toBe('Accept, Accept-Encoding, Authorization');
+    expect(headers.get('vary')).toBe('Accept, Accept-Encoding, Authorization, Varve-Source-Id');
   });
 });
 

@@ -57,6 +57,7 @@ describe('an offset below first', () => {
       gap: gap(n),
       stream_id: expect.any(String),
       poll_after_ms: 0,
+      source_id: expect.any(String),
     });
     expect(await resolve(api, { from })).toEqual({
       warnings: [expect.objectContaining({ code: 'offset_trimmed' })],

@@ -42,6 +42,7 @@ describe('an empty stream', () => {
       resolved,
       stream_id: ID,
       poll_after_ms: 1_000,
+      source_id: expect.any(String),
       warnings,
     });
   });
@@ -228,12 +229,14 @@ test('O15: a response reports next, and up_to_date at the tail', async ({ api })
     resolved: { from: '3', offset: 3, why: 'the offset asked for' },
     stream_id: ID,
     poll_after_ms: 1_000,
+    source_id: expect.any(String),
   });
   expect(await readPage(api, { from: 0, limit: 2 })).toMatchObject({
     next: 2,
     tail: 3,
     up_to_date: false,
     poll_after_ms: 0,
+    source_id: expect.any(String),
   });
 });
 

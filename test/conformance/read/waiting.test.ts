@@ -54,6 +54,7 @@ localTest('LR1: a publish ends the wait immediately', async ({ api }) => {
     resolved: { from: '3', offset: 3, why: 'the offset asked for' },
     stream_id: expect.any(String),
     poll_after_ms: 0,
+    source_id: expect.any(String),
   });
   expect(api.clock.waiting()).toBe(0);
 });
@@ -76,6 +77,7 @@ localTest.for([1, 20])(
       up_to_date: true,
       resolved: { offset: 3 },
       poll_after_ms: expect.any(Number),
+      source_id: expect.any(String),
     });
   },
 );

@@ -15,7 +15,7 @@ const progress = fc.record({
   bytes: fc.maxSafeNat(),
 });
 const ID = 'a'.repeat(32);
-const ORIGIN = { streamId: ID };
+const ORIGIN = { sourceId: ID };
 const START = { covered: -1, count: 0, bytes: 0 };
 
 function text(event): string {
@@ -25,7 +25,7 @@ function text(event): string {
 test('LR3: the id of any event parses back to its progress', () => {
   fc.assert(
     fc.property(progress, (drawn) => {
-      const reached = { ...drawn, streamId: ID };
+      const reached = { ...drawn, source: { streamId: ID } };
       const events = [
         encodeEvent({ kind: 'ping', next: at(1), tail: at(1), progress: reached }, ORIGIN, {}),
         encodeErrorEvent(reached, ORIGIN, {}),
