@@ -9,7 +9,8 @@ const Entry = z.object({
 });
 export type Entry = z.infer<typeof Entry>;
 
-export const accounts = connect().stream('accounts', { schema: Entry });
+export const varve = connect();
+export const accounts = varve.stream('accounts', { schema: Entry });
 
 export function balanceAfter(balance: number, { type, cents }: Entry): number {
   return type === 'Withdrawn' ? balance - cents : balance + cents;
@@ -25,7 +26,8 @@ export async function book(account: string, entry: Entry): Promise<'booked' | 'r
     // Writers that saw the same history use the same key. One is stored, and the others read again.
     const idempotencyKey = `${account}@${history.length}`;
     const message = { key: account, headers: { type: entry.type }, json: entry };
-    const { stored } = await accounts.publish(message, { idempotencyKey });
-    if (stored > 0) return 'booked';
+    // After a move to partitions, the result is an array.
+    const results = [await accounts.publish(message, { idempotencyKey })].flat();
+    if (results.some(({ stored }) => stored > 0)) return 'booked';
   }
 }

@@ -1,16 +1,27 @@
-/** A read model in SQLite. Each row has a state and the offset of the last event in it. */
+/** A read model in SQLite. Each row has a state, and the offset and source of the last event in it. */
 import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
-import { accounts } from './ledger.ts';
+import { Nack, type StreamInfo, type SuperStreamInfo } from 'varve/client';
+import { accounts, varve } from './ledger.ts';
 
-type Stream = Awaited<ReturnType<typeof accounts.describe>>;
+/** Where an event or a page comes from. An older server states no `sourceId`, which counts as no change. */
+interface Origin {
+  readonly sourceId?: string | undefined;
+  readonly partition?: number | undefined;
+}
 
 interface Projection<State> extends Disposable {
   readonly streamId: string;
-  /** Returns false if the row has that offset already. */
-  apply(key: string, offset: number, fold: (state?: State) => State): boolean;
-  /** Rejects after a restore, which gives the offsets of lost events to new ones. */
-  checkSource(): Promise<void>;
+  /** Call before `apply`. Rejects if the model's offsets are from another stream, or from before a restore. */
+  checkSource(origin: Origin): Promise<void>;
+  /** The same for every stream or partition in the model, without an event. */
+  checkAllSources(): Promise<void>;
+  /** Ignores an event that the row has already. */
+  apply(
+    key: string,
+    event: Origin & { readonly offset: number },
+    fold: (state?: State) => State,
+  ): void;
   /** Where a rebuild continues. */
   next(): number;
   /** Stores the changes of `applyPage` together with the offset after that page. */
@@ -18,66 +29,106 @@ interface Projection<State> extends Disposable {
   rows(): Record<string, State>;
 }
 
-function restoredAt({ restores }: Stream): number {
-  return restores?.at(-1)?.at ?? 0;
+/** Also describes `accounts` after a move to partitions. */
+async function describeAccounts(): Promise<{ id: string; events: number }> {
+  const info = (await accounts.describe()) as StreamInfo | SuperStreamInfo;
+  if ('stream_id' in info) return { id: info.stream_id, events: info.next };
+  const events = info.partitions.reduce((sum, { next }) => sum + next, 0);
+  return { id: info.super_stream_id, events };
 }
 
 /** A recreated stream starts again at offset 0, so it needs a new file. */
-function fileOf(name: string, stream: Stream): string {
-  return `${name}-${stream.stream_id}.db`;
+function fileOf(name: string, streamId: string): string {
+  return `${name}-${streamId}.db`;
+}
+
+/** No retry can help, so the group holds the event at once. */
+function needsRebuild(name: string, cause: string): Nack {
+  return new Nack(`${cause}; rebuild ${name} under a new name`, { terminal: true });
 }
 
 export async function hasProjection(name: string): Promise<boolean> {
-  return existsSync(fileOf(name, await accounts.describe()));
+  return existsSync(fileOf(name, (await describeAccounts()).id));
 }
 
-/** Rejects if the group of this name would leave events out of its model. */
-export async function checkGroup(name: string): Promise<void> {
-  const stream = await accounts.describe();
+const opened = new Map<string, Promise<Projection<unknown>>>();
+
+/** A group knows the progress of exactly one model, so the two have the same name. Each process checks the group once. */
+export function projectionOfGroup<State>(name: string): Promise<Projection<State>> {
+  const projection = opened.get(name) ?? checkGroup(name).then(() => openProjection(name));
+  opened.set(name, projection);
+  projection.catch(() => opened.delete(name));
+  return projection as Promise<Projection<State>>;
+}
+
+/** Rejects if the group would leave events out of its model. */
+async function checkGroup(name: string): Promise<void> {
+  const { id, events } = await describeAccounts();
   const { settings, lag, dead } = await accounts.group(name).describe();
   if (settings?.['on_failure'] !== 'hold')
     throw new Error(
       `group ${name} needs an ordering and on_failure: hold; rebuild under a new name`,
     );
-  const hasFinishedEvents = lag.messages + dead < stream.next;
-  if (hasFinishedEvents && !existsSync(fileOf(name, stream)))
-    throw new Error(`the model of group ${name} is not in this folder; rebuild under a new name`);
+  const hasFinishedEvents = lag.messages + dead < events;
+  if (hasFinishedEvents && !existsSync(fileOf(name, id)))
+    throw needsRebuild(name, `the model of group ${name} is not in this folder`);
 }
 
 export async function openProjection<State>(name: string): Promise<Projection<State>> {
-  const stream = await accounts.describe();
-  const database = new DatabaseSync(fileOf(name, stream), { timeout: 5_000 });
+  const { id: streamId } = await describeAccounts();
+  const file = fileOf(name, streamId);
+  const database = new DatabaseSync(file, { timeout: 5_000 });
   database.exec(`PRAGMA journal_mode = WAL;
-    CREATE TABLE IF NOT EXISTS model (key TEXT PRIMARY KEY, state TEXT, applied INTEGER);
-    CREATE TABLE IF NOT EXISTS source (id INTEGER PRIMARY KEY, restored INTEGER, next INTEGER)`);
+    CREATE TABLE IF NOT EXISTS model (key TEXT PRIMARY KEY, state TEXT, applied INTEGER, source TEXT);
+    CREATE TABLE IF NOT EXISTS sources (stream TEXT PRIMARY KEY, source TEXT);
+    CREATE TABLE IF NOT EXISTS progress (id INTEGER PRIMARY KEY, next INTEGER);
+    INSERT OR IGNORE INTO progress VALUES (1, 0)`);
 
-  database.prepare('INSERT OR IGNORE INTO source VALUES (1, ?, 0)').run(restoredAt(stream));
-  const source = database.prepare('SELECT * FROM source');
-  const check = (current: Stream): void => {
-    if (source.get()?.['restored'] !== restoredAt(current))
-      throw new Error(`the stream was restored; rebuild ${name} under a new name`);
-  };
-  check(stream);
-
-  const load = database.prepare('SELECT state FROM model WHERE key = ?');
+  const loadSource = database.prepare('SELECT source FROM sources WHERE stream = ?');
+  const load = database.prepare('SELECT state, source FROM model WHERE key = ?');
   // One write stores the state with its offset, and ignores an event that is delivered again.
-  const save = database.prepare(`INSERT INTO model VALUES (:key, :state, :offset)
-    ON CONFLICT DO UPDATE SET state = :state, applied = :offset WHERE applied < :offset`);
+  const save = database.prepare(`INSERT INTO model VALUES (:key, :state, :offset, :source)
+    ON CONFLICT DO UPDATE SET state = :state, applied = :offset, source = coalesce(:source, source)
+    WHERE applied < :offset`);
   const stateOf = (row: Record<string, unknown>): State => JSON.parse(String(row['state']));
+
+  function requireSame(stored: unknown, { sourceId }: Origin): void {
+    if (stored && sourceId && stored !== sourceId)
+      throw needsRebuild(name, 'the stream was restored, recreated or moved to partitions');
+  }
+  async function checkAllSources(): Promise<void> {
+    for (const { stream, source } of database.prepare('SELECT * FROM sources').all())
+      for await (const page of varve.stream(String(stream)).pages({ from: 'next' }))
+        requireSame(source, page);
+  }
   return {
-    streamId: stream.stream_id,
-    apply(key, offset, fold) {
-      const row = load.get(key);
-      const state = JSON.stringify(fold(row && stateOf(row)));
-      return save.run({ key, offset, state }).changes > 0;
+    streamId,
+    checkAllSources,
+    // A row alone would not do, because the first event after a restore can have a new key.
+    async checkSource({ sourceId, partition }) {
+      if (!existsSync(file))
+        throw needsRebuild(name, `the model of group ${name} is not in this folder`);
+      if (sourceId === undefined) return;
+      const stream = partition === undefined ? accounts.name : `${accounts.name}-${partition}`;
+      if (loadSource.get(stream) === undefined) {
+        // It can even be the first of its partition.
+        await checkAllSources();
+        database.prepare('INSERT OR IGNORE INTO sources VALUES (?, ?)').run(stream, sourceId);
+      }
+      requireSame(loadSource.get(stream)?.['source'], { sourceId });
     },
-    checkSource: async () => check(await accounts.describe()),
-    next: () => Number(source.get()?.['next']),
+    apply(key, event, fold) {
+      const row = load.get(key);
+      requireSame(row?.['source'], event);
+      const state = JSON.stringify(fold(row && stateOf(row)));
+      save.run({ key, state, offset: event.offset, source: event.sourceId ?? null });
+    },
+    next: () => Number(database.prepare('SELECT next FROM progress').get()?.['next']),
     commit(next, applyPage) {
       database.exec('BEGIN IMMEDIATE');
       try {
         applyPage();
-        database.prepare('UPDATE source SET next = ?').run(next);
+        database.prepare('UPDATE progress SET next = ?').run(next);
         database.exec('COMMIT');
       } finally {
         if (database.isTransaction) database.exec('ROLLBACK');

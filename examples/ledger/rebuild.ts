@@ -6,12 +6,14 @@ import { openProjection } from './projection.ts';
 const [name] = process.argv.slice(2);
 if (name === undefined) throw new Error('name the new model, as in: node rebuild.ts balances-v2');
 const model = await openProjection<number>(name);
+await model.checkAllSources();
 
 const pages = accounts.pages({ from: model.next(), ifStreamId: model.streamId, onFuture: 'error' });
 for await (const page of pages) {
+  await model.checkSource(page);
   model.commit(page.next, () => {
     for (const event of page.messages)
-      model.apply(event.key ?? '', event.offset, (sum = 0) => balanceAfter(sum, event.json()));
+      model.apply(event.key ?? '', event, (sum = 0) => balanceAfter(sum, event.json()));
   });
 }
 console.log(String(model.next()));

@@ -52,7 +52,7 @@ async function textsOf(events, count) {
 }
 
 test.for(STORES)(
-  'LR21: followers and long polls share one read of an append, on %s',
+  'LR22: followers and long polls share one read of an append, on %s',
   async (store) => {
     const { api, calls, publish } = await openCounted(store);
     const keys = range(0, 100).map((user) => `u${user}`);
@@ -71,7 +71,7 @@ test.for(STORES)(
   },
 );
 
-test('LR21: at most 32 scans of followers that catch up run at once', async () => {
+test('LR22: at most 32 scans of followers that catch up run at once', async () => {
   const { api, calls, publish } = await openCounted('embedded');
   const keys = range(0, 200).map((user) => `u${user}`);
   await publish(keys.map((key) => ({ key, text: key })));
@@ -83,7 +83,7 @@ test('LR21: at most 32 scans of followers that catch up run at once', async () =
   expect(calls.openMax).toBeLessThanOrEqual(32);
 });
 
-test('LR21: a shared read does not bring back trimmed messages', async () => {
+test('LR22: a shared read does not bring back trimmed messages', async () => {
   const { api, publish } = await openCounted('embedded');
   const followers = [await follower(api, { key: 'a' }), await follower(api, { key: 'a' })];
   await publish(['old', 'kept'].map((text) => ({ key: 'a', text })));
@@ -97,7 +97,7 @@ test('LR21: a shared read does not bring back trimmed messages', async () => {
 });
 
 test.for(STORES.map((store, seed) => ({ store, seed })))(
-  'LR21: every follower gets what a read with its selection gets, on $store',
+  'LR22: every follower gets what a read with its selection gets, on $store',
   async ({ store, seed }) => {
     const random = seededRandom(seed + 1);
     const pick = (choices) => choices[Math.floor(random() * choices.length)];

@@ -1,6 +1,6 @@
 /**
  * Lets the filtered live readers of a stream share one read of its new messages, and bounds the memory of their other
- * scans (SPEC LR21). Otherwise each reader of one key would load and search the messages of all keys.
+ * scans (SPEC LR22). Otherwise each reader of one key would load and search the messages of all keys.
  */
 import { LRUCache } from 'lru-cache';
 import type { MessageFilter } from '../../core/filter/filter.ts';

@@ -25,14 +25,18 @@ function startInBackground(command, options) {
   return { end, printed: () => printed };
 }
 
-export async function followLedgerExample({ at, sh, env }) {
-  await sh('tarball', 'cp -r node_modules/varve/examples/ledger .');
-  await sh(EXAMPLE, 'mkdir node_modules; ln -s "$ROOT"/node_modules/zod node_modules');
+async function copyExample({ at, sh, env }, folder) {
+  await sh('.', `cp -r tarball/node_modules/varve/examples/ledger ${folder}`);
+  await sh(folder, 'mkdir node_modules; ln -s "$ROOT"/node_modules/zod node_modules');
   const url = `http://127.0.0.1:${await freePort(0)}`;
   // The example runs TypeScript directly, which Node 20 cannot.
   const variables = { PATH: [dirname(process.execPath), env.PATH].join(delimiter), VARVE_URL: url };
-  const options = { cwd: at(EXAMPLE), env: { ...env, ...variables } };
-  const run = (command) => sh(EXAMPLE, command, variables);
+  const options = { cwd: at(folder), env: { ...env, ...variables } };
+  return { url, options, run: (command) => sh(folder, command, variables) };
+}
+
+export async function followLedgerExample({ at, sh, env }) {
+  const { url, options, run } = await copyExample({ at, sh, env }, EXAMPLE);
   const show = () => run('node show.ts balances balances-v2 reserves || true');
   const [develop, compete, payInterest, fix, rebuild, developNew, work, exportAll] = Array.from(
     readFileSync(at('tarball/node_modules/varve/docs/events.md'), 'utf8').matchAll(
@@ -77,4 +81,76 @@ export async function followLedgerExample({ at, sh, env }) {
   await run('rm balances-*');
   await accounts.publish({ key: 'bob', json: { type: 'Deposited', id: 'prize', cents: 1 } });
   await soon(printed).toContain('the model of group balances is not in this folder');
+}
+
+/** Each leaves a server and the handler running, and returns the stream to publish to. */
+const CHANGES = {
+  async 'a restore'({ serve, deposit, run, balances }) {
+    await run('npx varve backup backup --data data');
+    await deposit('ada', 'lost');
+    await soon(balances).toContain('"ada":4');
+    await serve('backup');
+  },
+  async 'a recreated stream'({ run, url }) {
+    await connect({ url }).stream('accounts').delete();
+    await run('npx varve apply -f varve.yaml');
+  },
+  async 'a move to partitions'({ run }) {
+    await moveToPartitions(run, 'next');
+  },
+  async 'a restore of partitions'({ serve, develop, deposit, run, balances }) {
+    await moveToPartitions(run, 'first');
+    await develop();
+    await soon(balances).toContain('"ada":3');
+    await CHANGES['a restore']({ serve, deposit, run, balances });
+  },
+};
+
+function moveToPartitions(run, start) {
+  return run(`npx varve super-streams create accounts --partitions 4
+    npx varve copy accounts accounts --super-stream
+    npx varve groups create accounts balances --super-stream --ordering key --on-failure hold --start ${start}
+    sed -i.bak 's/varve.stream(/varve.superStream(/' ledger.ts`);
+}
+
+export const LEDGER_CHANGES = Object.keys(CHANGES).flatMap((change) =>
+  ['ada', 'new'].map((key) => ({ change, key })),
+);
+
+/** After the change and one more event, the model equals a plain read, or the group is held and says to rebuild. */
+export async function changeLedgerSource(project, { change, key }) {
+  const folder = `tarball/ledger-${LEDGER_CHANGES.findIndex((one) => one.change === change)}-${key}`;
+  const { url, options, run } = await copyExample(project, folder);
+  const isPartitioned = () =>
+    readFileSync(`${options.cwd}/ledger.ts`, 'utf8').includes('.superStream(');
+  const accounts = () => connect({ url })[isPartitioned() ? 'superStream' : 'stream']('accounts');
+  const running = {};
+  async function start(name, command, greeting) {
+    await running[name]?.end('SIGINT');
+    running[name] = startInBackground(command, options);
+    await soon(running[name].printed).toContain(greeting);
+  }
+  async function serve(data) {
+    await running.dev?.end('SIGINT');
+    await start('server', `npx varve serve --data ${data} --port ${new URL(url).port}`, url);
+  }
+  function develop() {
+    const flags = isPartitioned() ? '--super-stream' : '';
+    return start('dev', `npx varve dev balances.ts=accounts/balances ${flags}`, 'Ctrl-C');
+  }
+  const deposit = (account, id) =>
+    accounts().publish({ key: account, json: { type: 'Deposited', id, cents: 1 } });
+  const balances = () => run('node show.ts balances 2>&1 || true');
+
+  await serve('data');
+  await run('npx varve apply -f varve.yaml');
+  await develop();
+  for (const id of ['a', 'b', 'c']) await deposit('ada', id);
+  await soon(balances).toContain('{"ada":3}');
+  await CHANGES[change]({ url, run, serve, develop, deposit, balances });
+  await develop();
+  await deposit(key, 'next');
+
+  if (change === 'a recreated stream') await soon(balances).toBe(`balances {"${key}":1}`);
+  else await soon(() => run('npx varve status || true')).toMatch(/held at .*rebuild balances/);
 }
