@@ -108,6 +108,16 @@ test.each([
   expect(denial.json().detail).toMatch(expected);
 });
 
+test.each([
+  `${READ}?key=ada`,
+  'GET /v1/super-streams/feed/messages?key=ada',
+  'GET /v1/streams/feed/offsets',
+])('A18: %s names view first to a token that views something else', async (line) => {
+  const call = await openFeed();
+  for (const scope of ['view:*/other', 'view:*/feed/'])
+    expect((await call(scope, line)).json().detail).toContain('lacks a view scope for "feed"');
+});
+
 test('A18: a key is literal, and a blank or wildcard one is explained', async () => {
   const call = await openFeed();
   expect((await call('view:*/feed/a%2A%2F%20%2B', `${READ}?key=a*/+%2B`)).text).toContain('odd');
