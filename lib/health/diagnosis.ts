@@ -197,6 +197,7 @@ export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Fin
 
 const FILTER_PROBLEMS: ReadonlyMap<string, string> = new Map([
   ['filter_never_matches', 'a filter condition never matches'],
+  ['filter_looks_like_header', 'filter is no header condition'],
   ['filter_nesting_ignored', 'filter ignores nesting'],
   ['filter_needs_upgrade', 'filter needs varve upgrade'],
 ]);

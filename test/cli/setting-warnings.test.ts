@@ -39,6 +39,19 @@ test('F9 F12 S25 T3 T21: commands print each warning, and succeed', async ({ url
   expect(await errorsOf('apply -f - --dry-run', document)).toContain('has 1 dead message,');
 });
 
+test('F12: varve status shows a text filter of the form name=value, and passes', async ({
+  url,
+}) => {
+  const stream = connect({ url, onWarning() {} }).stream('s');
+  await stream.declare();
+  await stream.group('g').declare({ filter: 'type=paid' });
+
+  const { code, out } = await runCli(`status --check --url ${url}`);
+
+  expect(out).toContain('filter is no header condition');
+  expect(code).toBe(0);
+});
+
 test('F12 T3: the client passes them to onWarning', async ({ url }) => {
   const warnings: string[] = [];
   const stream = connect({ url, onWarning: (text) => warnings.push(text) }).stream('s');

@@ -398,6 +398,6 @@ async function checkedQueue(
   // The request's warnings replace those of the description.
   for (const { code, field, message } of serialized.warnings ?? [])
     warnings.add(code, field, message);
-  warnings.addDeadEnds(await checkRoutes(components, principal, queueSources(queue)));
+  warnings.addAll(await checkRoutes(components, principal, queueSources(queue)));
   return hideSettings(principal, serialized);
 }

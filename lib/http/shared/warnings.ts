@@ -109,10 +109,6 @@ export class Warnings {
     );
   }
 
-  addDeadEnds(deadEnds: readonly Warning[]): void {
-    this.addAll(deadEnds);
-  }
-
   /** Also checks a policy's `definition`. */
   checkSettings(settings: unknown, path = ''): void {
     const {

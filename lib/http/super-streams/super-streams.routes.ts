@@ -8,6 +8,7 @@ import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import { listReadable } from '../../services/access/readable-lists.ts';
 import { showSuperStreamPublisher } from '../../services/publish/show-publishers.ts';
 import { afterWrite, superStreamNotFound } from '../../services/shared/log-error.ts';
+import { checkSuperStreamSettings } from '../../services/streams/check-settings.ts';
 import { describeSettings } from '../../services/streams/describe-stream.ts';
 import { changeSuperStream } from '../../services/super-streams/change-super-stream.ts';
 import type {
@@ -110,6 +111,8 @@ export const superStreamRoutes: readonly Route[] = [
       });
       const description = await describeDeclared(components, entry).catch(afterWrite);
       request.warnings.addAll([await checkSuperStreamName(components, entry.name)]);
+      const declared = { settings: body?.settings, isCreation: created };
+      request.warnings.addAll(await checkSuperStreamSettings(components, entry.name, declared));
       return { created, value: serializeDescription(description) };
     },
   }),
@@ -141,8 +144,11 @@ export const superStreamRoutes: readonly Route[] = [
     response: json('The updated super stream.', superStreamDescription),
     errors: [...SUPER_STREAM_ERRORS, ...SETTING_ERRORS],
     example: { body: '{"max_age":"30D"}' },
-    handle: async ({ components, params, body }) =>
-      serializeDescription(await changeSuperStream(components, params.super_stream, body)),
+    async handle({ components, request, params: { super_stream: name }, body }) {
+      const description = await changeSuperStream(components, name, body);
+      request.warnings.addAll(await checkSuperStreamSettings(components, name, body));
+      return serializeDescription(description);
+    },
   }),
   defineRoute({
     id: 'deleteSuperStream',

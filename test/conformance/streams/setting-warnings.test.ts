@@ -59,6 +59,15 @@ describe.each(STORES)('length limits, in %s', (store) => {
       expect(text).toContain('segment_max_bytes 67108864 or segment_max_age 1D');
   });
 
+  test('T3: a super stream warns like a stream', async ({ api }) => {
+    const path = '/v1/super-streams/o';
+    expect(await warned(api, `PUT ${path}`, { partitions: 2, max_length: 10 })).toEqual([
+      `${SMALL} max_length`,
+    ]);
+    expect(await warned(api, `PATCH ${path}`, { max_length: 20 })).toEqual([`${SMALL} max_length`]);
+    expect(await warned(api, `PATCH ${path}`, { segment_max_bytes: 999 })).toEqual([]);
+  });
+
   test('T3: a policy is judged by its streams, or else by its own values', async ({ api }) => {
     const limit = { 'max-length': 10 };
     const expected = [`${SMALL} definition.max-length`];
