@@ -81,6 +81,12 @@ test("A18: a page follows one user's events across a reload, and is refused ever
   ])
     expect(await page.evaluate(`varve.${call}.catch((error) => error.status)`), call).toBe(403);
   expect((await feed.group('billing').info()).lag.messages).toBe(12);
+
+  // The new stream grows past the saved offset.
+  await feed.delete();
+  for (const number of [5, 6, 7, 8, 9]) await publish(number);
+  await page.reload();
+  await textOf(body).toBe('ada5;ada6;ada7;ada8;ada9;');
 });
 
 test("SS11: the console changes a super stream's retention", async ({ page, url, varve }) => {
