@@ -83,9 +83,11 @@ test("A18: a page follows one user's events across a reload, and is refused ever
   expect((await feed.group('billing').info()).lag.messages).toBe(12);
 
   // The new stream grows past the saved offset.
+  const address = page.url();
+  await page.goto('about:blank');
   await feed.delete();
   for (const number of [5, 6, 7, 8, 9]) await publish(number);
-  await page.reload();
+  await page.goto(address);
   await textOf(body).toBe('ada5;ada6;ada7;ada8;ada9;');
 });
 
@@ -96,4 +98,11 @@ test("SS11: the console changes a super stream's retention", async ({ page, url,
   await expect
     .poll(async () => (await varve.stream('clicks-1').describe()).settings.max_age)
     .toBe('7D');
+});
+
+test('T3: the console shows the warning about a small limit', async ({ page, url, varve }) => {
+  await varve.superStream('clicks').declare({ partitions: 2 });
+  await page.goto(`${url}/#/super-streams/clicks/settings`);
+  await act(page, 'Edit settings', { 'Max length': '10' });
+  await textOf(page.locator('body')).toContain('max_length 10 is far below one segment');
 });
