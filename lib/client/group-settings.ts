@@ -149,6 +149,8 @@ export interface Terms extends Order {
   readonly leaseMs: number;
   /** Set if the server states the ordering of each ordered claim. */
   readonly statesOrdering?: boolean;
+  /** Set once the server has stated that a claim is single-active. */
+  readonly statesMode?: boolean;
   /** Set if a key's messages in flight are limited. */
   readonly limitsKeys?: boolean;
   /** Set for super streams. */

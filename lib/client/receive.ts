@@ -45,16 +45,21 @@ export function receive(
   return askGroup(place, { ...request, body, signal }, decodeReceived);
 }
 
-/** The terms of a received claim. The group's ordering may have changed since `known` was loaded. */
+/** The terms of a received claim. The ordering and the mode may have changed since `known` was loaded. */
 export async function termsOfClaim(
-  { ordering }: Received,
+  { ordering, isSingleActive }: Received,
   known: Terms,
   reload: () => Promise<Terms>,
 ): Promise<Terms> {
-  if (ordering !== undefined) return { ...known, ...parseOrdering(ordering), statesOrdering: true };
-  if (!known.isOrdered || !known.statesOrdering) return known;
-  // Either the ordering was removed, or the server was rolled back. Keeping the order is safe in both cases.
-  return await reload().catch(() => known);
+  const lacksOrdering = ordering === undefined && known.isOrdered && known.statesOrdering;
+  const lacksMode = !isSingleActive && known.isSingleActive && known.statesMode;
+  // Either the setting was removed, or the server was rolled back. Keeping the order is safe in both cases.
+  const loaded = lacksOrdering || lacksMode ? await reload().catch(() => known) : known;
+  return {
+    ...loaded,
+    ...(ordering !== undefined && { ...parseOrdering(ordering), statesOrdering: true }),
+    ...(isSingleActive && { isSingleActive, statesMode: true }),
+  };
 }
 
 /** The default of `onGap`. */

@@ -63,6 +63,8 @@ export interface Received {
   readonly isIdle?: boolean;
   /** Set for a claim of an ordered group, except by an older server. */
   readonly ordering?: string | undefined;
+  /** Set for a claim of a single-active source, except by an older server. */
+  readonly isSingleActive?: true;
 }
 
 /** `{"claim":"…","deadline":…,"member":"…","messages":[…],"committed":4,"poll_after_ms":0}` */
@@ -78,6 +80,7 @@ export function decodeReceived(bytes: Uint8Array): Received {
       gap: gap === undefined ? undefined : parseGap(gap),
       isIdle: Number(textOf(bytes, fields.get('poll_after_ms'))) > 0,
       ordering: stringOf(bytes, fields.get('ordering')),
+      ...(textOf(bytes, fields.get('single_active')) === 'true' && { isSingleActive: true }),
     };
   });
 }

@@ -183,7 +183,7 @@ test.for([
   [{ isSingleActive: true }, 3, 0],
   [{ group: undefined }, 3, 0],
 ] as const)(
-  'Q2: after a call of %j fails at attempt %i, a target warns %i times that later messages wait',
+  'Q15: after a call of %j fails at attempt %i, a target warns %i times that later messages wait',
   async ([source, attempt, count]) => {
     const { orders, onWarning } = setUp();
     const failing = () => Promise.reject(new TypeError('no'));

@@ -105,7 +105,7 @@ test.for([
   [{ backoff: { base: 1 } }, 1, 0],
   [{}, 2, 0],
 ] as const)(
-  'Q2: a single active worker with %j at concurrency %i warns %i times that later messages wait',
+  'Q15: a single active worker with %j at concurrency %i warns %i times that later messages wait',
   async ([settings, concurrency, count], { api }) => {
     const single = { singleActiveConsumer: true, deliveryLimit: 5, lease: '2m' };
     const { queue, failed, warnings } = await queueOf(api, { ...single, ...settings });

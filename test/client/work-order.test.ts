@@ -303,3 +303,52 @@ test('LR17: a receive has the current lease of its group', async ({ api }) => {
 
   expect(await group.receive({ requestId: 'third' })).toBeUndefined();
 });
+
+test.for([
+  ['group', true, range(0, 6)],
+  ['queue', true, range(0, 6)],
+  ['group', false, [0, 1, 3, 4, 5, 2]],
+  ['queue', false, [0, 1, 3, 4, 5, 2]],
+] as const)(
+  'LR17: a running worker of a %s follows a change of single-active to %s',
+  async ([kind, isSingle, expected], { api }) => {
+    const settingsOf = (single: boolean) =>
+      kind === 'queue'
+        ? { singleActiveConsumer: single }
+        : { mode: single ? 'single_active' : 'shared' };
+    const rig = await setUp(api, {});
+    await rig.admin.queue('q').declare();
+    await rig.admin.queue('q').publish(MESSAGES);
+    const sourceOf = (client) =>
+      kind === 'queue' ? client.queue('q') : client.stream('s').group('g');
+    await sourceOf(rig.admin).update(settingsOf(!isSingle));
+    const handle = async (message) => {
+      if (message.offset === 0) await sourceOf(rig.admin).update(settingsOf(isSingle));
+      failOnce(message);
+    };
+    // The first claim has one message, and the next one the rest.
+    const first = vi.fn().mockImplementationOnce(() => true);
+    rig.via = async (pass, step) => {
+      if (step !== 'receive' || !first()) return await pass();
+      const { step: _, ...body } = rig.requests.at(-1);
+      const path = kind === 'queue' ? 'queues/q' : 'streams/s/groups/g';
+      return await api.open(`POST /v1/${path}/receive`, { body: { ...body, max: 1 } });
+    };
+
+    expect(await rig.work(sourceOf(rig.client), handle)).toEqual(expected);
+  },
+);
+
+test('LR17: a worker reads its settings once from a server that does not state the mode', async ({
+  api,
+}) => {
+  const rig = await setUp(api, SINGLE);
+  rig.via = async (pass, step) => {
+    const response = await pass();
+    if (step !== 'receive') return response;
+    return new Response((await response.text()).replace(',"single_active":true', ''), response);
+  };
+
+  expect(await rig.work(rig.group, failOnce)).toEqual(range(0, 6));
+  expect(rig.requests.filter(({ step }) => step === 'g')).toHaveLength(1);
+});

@@ -229,6 +229,10 @@ export const received = lazy(() =>
         .enum(['key', 'stream'])
         .optional()
         .describe('The order that the batch must keep, if any.'),
+      single_active: z
+        .literal(true)
+        .optional()
+        .describe('Set for a batch of a single-active group or queue.'),
       messages: z.array(delivered()),
       gap: gap().optional(),
       clamped: z

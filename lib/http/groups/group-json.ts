@@ -40,7 +40,7 @@ export function serializeMember({ name, untilMs, isActive, inflight, claims }: G
   return { member: name ?? null, until: untilMs, active: isActive, inflight, claims };
 }
 
-function serializeReason(stored: string, reader?: Principal) {
+export function serializeReason(stored: string, reader?: Principal) {
   const { reason, error } = explanationOf(stored);
   return { reason, ...serializeError(error, reader) };
 }

@@ -63,6 +63,7 @@ function render(
     ...location,
     source_id: delivered?.sourceId,
     ...(delivered?.ordering !== 'none' && { ordering: delivered?.ordering }),
+    ...(delivered?.isSingleActive && { single_active: true }),
   };
   writer.utf8(`${JSON.stringify(claimed).slice(0, -1)},"messages":[`);
   if (delivered !== undefined) writeBatch(writer, delivered, { base64, parsed, location, isQueue });

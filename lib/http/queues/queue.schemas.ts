@@ -23,6 +23,7 @@ import { sourceIdValue, streamIdValue, timeValue } from '../schemas/log-values.t
 import { requestFields, responseFields, responseSchema } from '../schemas/settings.ts';
 import { type Warning, warningList } from '../shared/warnings.ts';
 import { earlyEvictionField, effective, serializeEviction } from '../streams/stream.schemas.ts';
+import { failingHead } from './failing-head.ts';
 
 export const queueSettings = lazy(() => {
   const flags = Object.entries(FIXED_FLAGS).map(([name, [value]]) => [
@@ -84,6 +85,7 @@ export const queueDescription = lazy(() =>
         .describe(
           'Present for 24 hours after the queue dropped a dead message, unless a TTL or length limit removed it and no dead-letter exchange was set.',
         ),
+      failing_head: failingHead().optional(),
       early_eviction: earlyEvictionField(),
       members: count('Members that received within their lease.'),
       oldest: timeValue('The timestamp of the oldest waiting or leased message').nullable(),

@@ -71,6 +71,7 @@ import {
   rawResponse,
   upserted,
 } from '../shared/route.ts';
+import { serializeFailingHead } from './failing-head.ts';
 import {
   discardRequest,
   discardResult,
@@ -151,6 +152,7 @@ export const queueRoutes: readonly Route[] = [
       return {
         ...hideSettings(principal, serializeQueue(queue)),
         ...(await serializeTopKeys(components, [queue])),
+        ...serializeFailingHead(queue.failingHead, principal),
       };
     },
   }),
