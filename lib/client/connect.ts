@@ -83,7 +83,7 @@ export type { DeliveredMessage } from './received.ts';
 export type { ScheduleDeclaration, ScheduleDescription, ScheduleEntry } from './schedule.ts';
 export type { Schema } from './schema.ts';
 export type { SegmentInfo, Stream, StreamInfo, StreamSettings } from './stream.ts';
-export type { SuperStream, SuperStreamSettings } from './super-stream.ts';
+export type { SuperStream, SuperStreamInfo, SuperStreamSettings } from './super-stream.ts';
 export type { GroupTrace, Trace } from './trace.ts';
 export type { Handler } from './work.ts';
 

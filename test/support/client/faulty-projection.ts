@@ -1,4 +1,4 @@
-/** A read model whose state depends on the order of its events, and three ways to host its handler, all with seeded faults. */
+/** A read model whose state depends on the order of its events, and ways to host its handler, all with seeded faults. */
 import { createHmac } from 'node:crypto';
 import process from 'node:process';
 import { onTestFinished, vi } from 'vitest';
@@ -7,7 +7,7 @@ import { Nack } from '../../../lib/client/nack.ts';
 import { reportedResult } from '../../../lib/http/push/failure-report.ts';
 import { encodePayload, webhookHeaders } from '../../../lib/http/push/payloads.ts';
 import { SECRET } from '../push/calls.ts';
-import { FAILED, GROUP, HOOK } from '../push/pushing.ts';
+import { FAILED, HOOK } from '../push/pushing.ts';
 import { clientOf, fetchOf } from './client-api.ts';
 import { timerOf } from './client-timers.ts';
 
@@ -26,6 +26,7 @@ const BEFORE_WRITE = {
 export const FAULTS = [...Object.keys(BEFORE_WRITE), 'late crash'];
 const FAULT_SHARE = 0.2;
 const LOSS_SHARE = 0.1;
+const YEAR_MS = 365 * 86_400_000;
 const NEVER = new AbortController().signal;
 const RESET = { kind: 'failed', code: 'connection_reset' };
 
@@ -34,10 +35,15 @@ export function fold(applied: readonly number[] = [], offset: number): readonly 
   return offset > (applied.at(-1) ?? -1) ? [...applied, offset] : applied;
 }
 
-export function createProjection({ api, random, keyOf }) {
+/** `deployed.api` and `deployed.kind` change when the source moves. */
+export function createProjection({ api: firstApi, random, keyOf }) {
   const state = {};
+  /** By partition. */
+  const sources = new Map();
+  /** One handler may never return. More would leave no worker. */
+  let hangsForEver = true;
   const met = new Set<string>();
-  const deployed = { version: 0 };
+  const deployed = { version: 0, api: firstApi, kind: 'stream' };
   const schema = z.object({ version: z.number() }).refine(({ version }) => {
     if (version > deployed.version) met.add('invalid');
     return version <= deployed.version;
@@ -52,14 +58,24 @@ export function createProjection({ api, random, keyOf }) {
     return fault;
   }
 
+  function requireSource({ partition, sourceId }): void {
+    const hasMoved = sources.size > 0 && sources.has(undefined) !== (partition === undefined);
+    if (hasMoved || (sources.get(partition) ?? sourceId) !== sourceId)
+      throw new Nack('rebuild this model', { terminal: true });
+    sources.set(partition, sourceId);
+  }
+
   /** One process. Unless `isAtomic`, it reads the state before it waits, so a late write undoes later events. */
-  function start({ isAtomic = true, ...options }) {
+  function start({ isAtomic = true, hasTimeout = false, ...options }) {
+    const { api, kind } = deployed;
     const life = new AbortController();
     let hanging = 0;
     /** Ignores the handler's signal. */
     async function hang(): Promise<void> {
       hanging++;
-      await api.clock.wait(TIMEOUT_MS * 4, life.signal);
+      const ms = hasTimeout && hangsForEver ? YEAR_MS : TIMEOUT_MS * 4;
+      hangsForEver = false;
+      await api.clock.wait(ms, life.signal);
       hanging--;
     }
     async function handle(message, { signal }): Promise<void> {
@@ -71,44 +87,59 @@ export function createProjection({ api, random, keyOf }) {
       await wait(pick([0, 0, 10]));
       await BEFORE_WRITE[fault]?.({ wait, hang, life });
       life.signal.throwIfAborted();
+      requireSource(message);
       state[key] = fold(isAtomic ? state[key] : read, message.offset);
       if (fault === 'late crash') life.abort();
     }
     const client = clientOf(api, { timer: timerOf(api.clock), random, ...options });
-    const group = client.stream('s', { schema }).group('g');
+    const group = client[kind]('s', { schema }).group('g');
     return { group, handle, life, concurrency: pick([1, 4]), isHanging: () => hanging > 0 };
   }
 
   return { state, met, deployed, start, pick, losesResponse: () => random() < LOSS_SHARE };
 }
 
-/** Two workers, each replaced after a crash. A hanging one is also cut off, so it loses its lease. */
-function hostWorkers({ api }, projection): void {
+export function pathOf({ deployed }): string {
+  return `/v1/${deployed.kind === 'stream' ? 'streams' : 'super-streams'}/s`;
+}
+
+/**
+ * Two workers, each replaced after a crash. Without a `timeout`, a hanging one is also cut off, so it loses its lease.
+ * Like every host, it resolves to a function that stops it.
+ */
+function hostWorkers({ api }, projection, timeout = undefined): () => Promise<void> {
+  const hasTimeout = timeout !== undefined;
   const ended = new AbortController();
   async function keepRunning(): Promise<void> {
     while (!ended.signal.aborted) {
       const fetch = async (input, init) => {
-        if (life.signal.aborted || isHanging()) throw new TypeError('fetch failed');
+        if (life.signal.aborted || (isHanging() && !hasTimeout))
+          throw new TypeError('fetch failed');
         const response = await fetchOf(api)(input, init);
         if (projection.losesResponse()) throw new TypeError('fetch failed');
         return response;
       };
-      const { group, handle, life, concurrency, isHanging } = projection.start({ fetch });
+      const { group, handle, life, concurrency, isHanging } = projection.start({
+        fetch,
+        hasTimeout,
+      });
       const signal = AbortSignal.any([life.signal, ended.signal]);
       const max = projection.pick([undefined, 8]);
-      await group.work(handle, { concurrency, max, signal }).catch((error) => {
+      await group.work(handle, { concurrency, max, signal, timeout }).catch((error) => {
         if (!signal.aborted) throw error;
       });
     }
   }
   const workers = Promise.all([keepRunning(), keepRunning()]);
-  onTestFinished(async () => {
+  async function stop(): Promise<void> {
     ended.abort();
     await Promise.all([workers, api.clock.run(TIMEOUT_MS * 10)]);
-  });
+  }
+  onTestFinished(stop);
+  return stop;
 }
 
-async function hostTarget(rig, projection, { format, isAtomic, respond }): Promise<void> {
+async function hostTarget(rig, projection, { format, isAtomic, respond }) {
   rig.handler = async (call) => {
     const instance = projection.start({ isAtomic });
     const { body } = encodePayload(call, { region: 'eu-west-1', nowMs: 0 });
@@ -118,15 +149,20 @@ async function hostTarget(rig, projection, { format, isAtomic, respond }): Promi
     await rig.api.clock.wait(TIMEOUT_MS, NEVER);
     return { kind: 'failed', code: 'timeout' };
   };
-  await rig.request(`PUT ${GROUP}/push`, {
+  const path = `${pathOf(projection)}/groups/g/push`;
+  await rig.request(`PUT ${path}`, {
     ...HOOK,
     format,
     secrets: [SECRET],
     timeout: TIMEOUT_MS,
   });
+  return async () => {
+    await rig.request(`DELETE ${path}`);
+    await rig.api.clock.run(TIMEOUT_MS * 10);
+  };
 }
 
-async function hostFunction(rig, projection): Promise<void> {
+async function hostFunction(rig, projection) {
   const exited = new Error('exit');
   const exit = vi.spyOn(process, 'exit').mockImplementation(() => {
     throw exited;
@@ -144,10 +180,10 @@ async function hostFunction(rig, projection): Promise<void> {
         if (error !== exited) throw error;
         life.abort();
       });
-  await hostTarget(rig, projection, { format: 'sqs', isAtomic: false, respond });
+  return await hostTarget(rig, projection, { format: 'sqs', isAtomic: false, respond });
 }
 
-async function hostWebhook(rig, projection): Promise<void> {
+async function hostWebhook(rig, projection) {
   const key = Buffer.from(SECRET.replace('whsec_', ''), 'base64');
   // Web Crypto signs on another thread, whose timing would change the run of a seed.
   const sign = vi
@@ -161,7 +197,12 @@ async function hostWebhook(rig, projection): Promise<void> {
     const request = new Request('http://127.0.0.1/', { method: 'POST', body, headers });
     return await (await group.webhook(handle, { concurrency, secret: SECRET })(request)).text();
   }
-  await hostTarget(rig, projection, { format: 'batch', isAtomic: true, respond });
+  return await hostTarget(rig, projection, { format: 'batch', isAtomic: true, respond });
 }
 
-export const HOSTS = { work: hostWorkers, handler: hostFunction, webhook: hostWebhook };
+export const HOSTS = {
+  work: hostWorkers,
+  handler: hostFunction,
+  webhook: hostWebhook,
+  'work with a timeout': (rig, projection) => hostWorkers(rig, projection, TIMEOUT_MS),
+};
