@@ -70,9 +70,9 @@ async function useQueues(varve) {
 
 async function useStreams(varve) {
   const stream = varve.stream('a/b');
-  await stream.declare({ maxLength: 50, deduplication: { cacheSize: 5 } });
-  expect((await stream.update({ max_length: 60, deduplication: null })).settings).toEqual({
-    max_length: 60,
+  await stream.declare({ maxLength: 50_000, deduplication: { cacheSize: 5 } });
+  expect((await stream.update({ max_length: 60_000, deduplication: null })).settings).toEqual({
+    max_length: 60_000,
   });
   await stream.setFencingToken('t');
   expect(await stream.fencingToken()).toBe('t');
@@ -143,7 +143,7 @@ async function useSuperStreams(varve) {
     [1, 2].map((json) => ({ json, key: 'k' })),
     { publisher: 'p', firstId: 1 },
   );
-  expect((await clicks.update({ maxLength: 9 })).settings).toEqual({ max_length: 9 });
+  expect((await clicks.update({ maxLength: 90_000 })).settings).toEqual({ max_length: 90_000 });
   expect(await all(clicks.read({ key: 'k' }))).toHaveLength(2);
   expect(await all(clicks.read({ key: 'k'.repeat(5_000) }))).toEqual([]);
   const { partition } = await clicks.partitionOf('k');

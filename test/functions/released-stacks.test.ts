@@ -100,7 +100,10 @@ function notedStack(prepare = (_stack) => {}) {
   varve.push({ stream: 'orders', group: 'billing' }, billing);
   varve.connect(billing);
   VarveStage.attach(stack, { stage: 'other' }).connect(billing);
-  const own = { streams: [{ name: 'orders' }], groups: [{ stream: 'ordres', name: 'g' }] };
+  const own = {
+    streams: [{ name: 'orders', max_length: 10 }],
+    groups: [{ stream: 'ordres', name: 'g' }],
+  };
   new OwnStage(stack, 'Own', { stage: 'own', definitions: own }).noteFirstDeployment();
   varve.grant(iam.Role.fromRoleArn(stack, 'Partner', PARTNER));
   return synthesized(stack).messages.map(
