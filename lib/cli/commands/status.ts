@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { Client, KeyLoad, QueueInfo, StreamInfo } from '../../client/connect.ts';
 import type { GroupOptions } from '../../client/group.ts';
 import { printable } from '../../core/quote.ts';
+import { backlogOf } from '../../health/backlog.ts';
 import { type LaggingConsumers, laggingConsumers } from '../../health/consumers.ts';
 import {
   diagnoseCache,
@@ -171,10 +172,9 @@ async function groupRow(context: Context, described: DescribedGroup) {
   const held = await firstHeld(context.client, described);
   const now = Date.now();
   const retries = await diagnoseRetries(context.client, described, now);
-  const { name, lag, ready, inflight, dead, members } = group;
+  const { name, ready, inflight, dead, members } = group;
   const counts = {
-    // The lag omits the messages that wait for a predecessor, unless an earlier claim is open.
-    backlog: held || inflight === 0 ? lag.messages + group.deferred : lag.messages,
+    backlog: backlogOf(group),
     retrying: ready,
     inflight,
     dead,
