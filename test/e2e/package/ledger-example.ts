@@ -85,8 +85,11 @@ export async function followLedgerExample({ at, sh, env }) {
 
 /** Each leaves a server and the handler running, and returns the stream to publish to. */
 const CHANGES = {
-  async 'a restore'({ serve, deposit, run, balances }) {
+  async 'a restore'({ serve, develop, deposit, run, balances }) {
+    // Without the target of `varve dev`, which the backup would keep.
+    await serve('data');
     await run('npx varve backup backup --data data');
+    await develop();
     await deposit('ada', 'lost');
     await soon(balances).toContain('"ada":4');
     await serve('backup');
@@ -102,7 +105,7 @@ const CHANGES = {
     await moveToPartitions(run, 'first');
     await develop();
     await soon(balances).toContain('"ada":3');
-    await CHANGES['a restore']({ serve, deposit, run, balances });
+    await CHANGES['a restore']({ serve, develop, deposit, run, balances });
   },
 };
 
