@@ -63,7 +63,7 @@ export async function checkRoutes(
   sources: readonly DeadLetterSource[],
 ): Promise<readonly DeadEndWarning[]> {
   if (sources.length === 0) return [];
-  components.recentSenders.forget();
+  components.recentSenders.noteDeclared(sources);
   const named = new Set(sources.flatMap((source) => targetName(source) ?? []));
   const names = [...named].filter((name) => mayKnow(principal, name)).slice(0, NAMES_MAX);
   const checked = sources.filter((source) => {

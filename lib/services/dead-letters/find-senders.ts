@@ -33,6 +33,8 @@ const DECLARATION_ENTRIES_MAX = 1_000;
 /** A search of more streams than this is reused. */
 const CHEAP_ENTRIES_MAX = 32;
 const REUSE_MS = 60_000;
+/** The destinations that are remembered beside a search. */
+const NEWLY_NAMED_MAX = 1_000;
 
 export async function findSenders(
   { groups }: Pick<StorePorts, 'groups'>,
@@ -66,27 +68,51 @@ function lastingFirst(streams: readonly StreamEntry[]): readonly StreamEntry[] {
   return [...lasting, ...expiring];
 }
 
+interface Search {
+  readonly senders: Promise<readonly Sender[]>;
+  readonly untilMs: number;
+  /** The destinations of the senders that were declared since it began. */
+  readonly newlyNamed: Set<string>;
+}
+
+type SearchPorts = Pick<StorePorts, 'catalog' | 'groups'> & { readonly clock: Clock };
+
 /** The search for the declaration of one stream. An application may declare one for each user, so a large search is reused. */
 export class RecentSenders {
-  #last: { readonly senders: readonly Sender[]; readonly untilMs: number } | undefined;
+  #last: Search | undefined;
 
-  async find(
-    components: Pick<StorePorts, 'catalog' | 'groups'> & { readonly clock: Clock },
-  ): Promise<readonly Sender[]> {
-    const { catalog, clock } = components;
-    if (this.#last && clock.elapsedMs() < this.#last.untilMs) return this.#last.senders;
-    const entries = await catalog.list({
-      prefix: '',
-      startAfter: '',
-      limit: DECLARATION_ENTRIES_MAX,
-    });
-    const senders = await findSenders(components, entries, GROUPED_STREAMS_MAX.declaration);
-    if (entries.length > CHEAP_ENTRIES_MAX)
-      this.#last = { senders, untilMs: clock.elapsedMs() + REUSE_MS };
+  /** The result is complete only for `destination`. Concurrent declarations share a search. */
+  find(components: SearchPorts, destination: string): Promise<readonly Sender[]> {
+    const nowMs = components.clock.elapsedMs();
+    const last = this.#last;
+    if (last && nowMs < last.untilMs && !last.newlyNamed.has(destination)) return last.senders;
+    const senders = this.#search(components);
+    this.#last = { senders, untilMs: nowMs + REUSE_MS, newlyNamed: new Set() };
     return senders;
   }
 
-  /** Call when a queue or group may have been given a destination. */
+  async #search(components: SearchPorts): Promise<readonly Sender[]> {
+    try {
+      const query = { prefix: '', startAfter: '', limit: DECLARATION_ENTRIES_MAX };
+      const entries = await components.catalog.list(query);
+      if (entries.length <= CHEAP_ENTRIES_MAX) this.forget();
+      return await findSenders(components, entries, GROUPED_STREAMS_MAX.declaration);
+    } catch (error) {
+      this.forget();
+      throw error;
+    }
+  }
+
+  /** Call when queues or groups have been declared. Each user may have one, so the search stays for other destinations. */
+  noteDeclared(sources: readonly DeadLetterSource[]): void {
+    const newlyNamed = this.#last?.newlyNamed;
+    if (newlyNamed === undefined) return;
+    for (const name of sources.flatMap((source) => namedDestination(source) ?? []))
+      newlyNamed.add(name);
+    if (newlyNamed.size > NEWLY_NAMED_MAX) this.forget();
+  }
+
+  /** Call when any queue or group may have been given a destination. */
   forget(): void {
     this.#last = undefined;
   }

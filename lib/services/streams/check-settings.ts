@@ -31,7 +31,7 @@ export async function checkStreamSettings(
   if (!mayBeSecond || deleteAfterMs(name, settings) === undefined) return warnings;
   const destinations = await checkExpiringDestinations(components, request.principal, {
     fields: new Map([[name, 'delete_after']]),
-    senders: () => components.recentSenders.find(components),
+    senders: () => components.recentSenders.find(components, name),
   });
   return [...warnings, ...destinations];
 }

@@ -291,6 +291,22 @@ describe.each(STORES)('delete_after, in %s', (store) => {
     expect(await warned(api, `PUT ${FAILED}`, MONTH)).toEqual([`${EXPIRES} delete_after`]);
   });
 
+  test('T21: the search is shared by concurrent users, whose groups have a destination', async ({
+    api,
+  }) => {
+    const streams = Array.from({ length: 40 }, (_, at) => ({ name: `chat-${at}` }));
+    await ok(api, 'POST /v1/definitions', { streams, queues: [{ name: 'dead' }] });
+    const list = vi.spyOn(api.components.catalog, 'list');
+    const join = async (name: string) => {
+      await ok(api, `PUT /v1/streams/chat-${name}`, MONTH);
+      await ok(api, `PUT /v1/streams/chat-${name}/groups/g`, { dead_letter_queue: 'dead' });
+    };
+    await Promise.all([...'abc'].map(join));
+    expect(list).toHaveBeenCalledTimes(1);
+    for (const name of 'def') await join(name);
+    expect(list).toHaveBeenCalledTimes(1);
+  });
+
   test('T21: a search that fails does not fail the declaration', async ({ api }) => {
     vi.spyOn(api.components.catalog, 'list').mockRejectedValue(new Error('unavailable'));
     expect(await warned(api, `PUT ${FAILED}`, MONTH)).toEqual([]);
