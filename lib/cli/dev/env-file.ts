@@ -55,6 +55,8 @@ export class EnvFile {
   readonly #added = new Map<string, string>();
   /** Those of them that a loader finds unset, with the value of the latest file that has another. */
   readonly #contested = new Map<string, string | undefined>();
+  /** The variables that a lookup has found unset. */
+  readonly #offered = new Set<string>();
   readonly #readByHandler = new Set<string>();
   /** The variable for which the handler is about to set a default. */
   #defaulted: string | undefined;
@@ -85,13 +87,18 @@ export class EnvFile {
     this.#contested.clear();
   }
 
-  /** Lines that say which files were read. */
+  /** Lines that say which files were read, and where a loader may have gone unnoticed. */
   *report(): Generator<string> {
     if (this.#readByHandler.size > 0)
       yield `the handler read ${[...this.#readByHandler].join(', ')}`;
     if (this.#values) yield 'read .env for the variables that were not set';
     if (isFile(`${this.#path}.local`) && !this.#readByHandler.has('.env.local'))
       yield '.env.local was not read; to use it, load it in the handler, such as with dotenv';
+    const kept = [...this.#contested].flatMap(([name, other]) =>
+      other === undefined || other === this.#added.get(name) || this.#offered.has(name) ? [] : name,
+    );
+    if (kept.length > 0)
+      yield `.env has set ${kept.join(', ')}, although a file that the handler read has another value; to use that one, load it with process.loadEnvFile()`;
   }
 
   /** Contests what a loader may override or expand, because some look at the variables before they read a file. */
@@ -179,9 +186,11 @@ export class EnvFile {
   #isHidden(name: string | symbol): boolean {
     if (typeof name !== 'string' || !this.#contested.has(name)) return false;
     const kind = this.#code.kindOfLookup(name, TRAP_FRAMES);
-    const mayBeLoaded = kind === 'default' && this.#contested.get(name) !== undefined;
-    this.#defaulted = mayBeLoaded ? name : undefined;
-    return kind === 'loader' || mayBeLoaded;
+    const mayBeLoaded = kind !== 'use' && this.#contested.get(name) !== undefined;
+    this.#defaulted = mayBeLoaded && kind === 'default' ? name : undefined;
+    const isHidden = kind === 'loader' || mayBeLoaded;
+    if (isHidden) this.#offered.add(name);
+    return isHidden;
   }
 
   /** The variable is the handler's from now on. */

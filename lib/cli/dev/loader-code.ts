@@ -20,10 +20,19 @@ const LOADER_CALL =
   /(?:await )?(?:\(0, )?(?:\w*dotenv[\w.]*\)?\(|(?:require|import)\(['"]dotenv|require_\w+\(\)\.config\()/;
 /** A loader's check is this close to its assignment. */
 const NEARBY_LINES = 4;
+/** Or it is in the same block, and this far before it. */
+const BLOCK_LINES_MAX = 40;
 const FRAMES_MAX = 12;
 
-/** `default` is code that names the variable and sets it if it is missing, to a value that may come from a file. */
-export type LookupKind = 'loader' | 'default' | 'use';
+/** As in `to[name]`, `name in to`, or `Object.hasOwn(to, name)`. */
+const COMPUTED_LOOKUP =
+  /([\w.]+)\[\w+\]|(?<!(?:const|let|var) )\b\w+ in ([\w.]+)|hasOwn\(([\w.]+),/g;
+
+/**
+ * `default` is code that names the variable and sets it if it is missing, to a value that may come from a file.
+ * `fallback` is other code that seems to take such a value.
+ */
+export type LookupKind = 'loader' | 'default' | 'fallback' | 'use';
 
 export class LoaderCode {
   /** By the script's name. */
@@ -49,9 +58,12 @@ export class LoaderCode {
     if (site === undefined) return 'use';
     const lines = this.#linesOf(site.scriptName);
     const statement = statementAt(lines, site);
-    if (new RegExp(`\\b${variable}\\b`).test(statement))
-      return kindOfStatement(statement, variable);
     const packages = callingPackages();
+    const hasFallback = packages.length === 0 && fallsBack(statement);
+    if (new RegExp(`\\b${variable}\\b`).test(statement)) {
+      const kind = kindOfStatement(statement, variable);
+      return kind === 'use' && hasFallback ? 'fallback' : kind;
+    }
     if (packages.length > 0) {
       const isLoader = packages.some(
         (name) => LOADER_PACKAGE.test(name) || this.#readers.has(name),
@@ -60,7 +72,9 @@ export class LoaderCode {
     }
     const first = Math.max(site.lineNumber - 1 - NEARBY_LINES, 0);
     const nearby = lines.slice(first, site.lineNumber + NEARBY_LINES).join('\n');
-    return this.#hasRead && setsVariables(nearby, statement) ? 'loader' : 'use';
+    if (this.#hasRead && setsVariables(nearby, statement)) return 'loader';
+    const block = restOfBlock(lines, site.lineNumber - 1);
+    return hasFallback || setsLookedUp(block, statement) ? 'fallback' : 'use';
   }
 
   #linesOf(script: string): readonly string[] {
@@ -108,12 +122,44 @@ function kindOfStatement(statement: string, variable: string): LookupKind {
   return new RegExp(defaults.join('|')).test(statement) ? 'default' : 'use';
 }
 
+/** Beside `process.env`, an `env` is another object. */
+function envPattern(lookup: string): string {
+  return lookup.includes('process.env') ? String.raw`process\.env` : String.raw`[\w.]*env`;
+}
+
+/** As in `{ ...values, ...process.env }`, the same with `Object.assign`, or `process.env.DB ?? values.DB`. */
+function fallsBack(lookup: string): boolean {
+  const env = envPattern(lookup);
+  const forms = [
+    String.raw`\.\.\..+,\s*\.\.\.${env}\s*[,}]`,
+    String.raw`Object\.assign\([^,]+,.+,\s*${env}\s*[,)]`,
+    String.raw`${env}(\.\w+|\[\w+\])\s*(?:\?\?|\|\|)\s*[\w.]+\1(?!\w)`,
+  ];
+  return new RegExp(forms.join('|')).test(lookup);
+}
+
 /** As in `process.env[name] ??= value`, or `Object.assign(process.env, values)`. */
 function setsVariables(code: string, lookup: string): boolean {
-  // Beside `process.env`, an `env` is another object.
-  const env = lookup.includes('process.env') ? String.raw`process\.env` : String.raw`[\w.]*env`;
+  const env = envPattern(lookup);
   const assignment = String.raw`${env}\[[^\]]+\]\s*(?:\?\?|\|\|)?=(?!=)`;
   return new RegExp(String.raw`${assignment}|Object\.assign\(\s*${env}\b`, 'i').test(code);
+}
+
+/** A line, and those after it that are indented as far. A line that is not indented is in no block. */
+function restOfBlock(lines: readonly string[], index: number): string {
+  const [line = '', ...later] = lines.slice(index, index + BLOCK_LINES_MAX);
+  const indent = /^\s+/.exec(line)?.[0] ?? ' ';
+  const end = later.findIndex((one) => one !== '' && !one.startsWith(indent));
+  return [line, ...(end < 0 ? later : later.slice(0, end))].join('\n');
+}
+
+/** Whether the code assigns to the object of a lookup, which may have any name. */
+function setsLookedUp(code: string, lookup: string): boolean {
+  const objects = [...lookup.matchAll(COMPUTED_LOOKUP)].map(([, a, b, c]) => a ?? b ?? c ?? '');
+  const env = new RegExp(`^${envPattern(lookup)}$`);
+  const object = objects.find((name) => env.test(name)) ?? objects[0];
+  const assigned = code.matchAll(/([\w.]+)\[\w+\]\s*(?:\?\?|\|\|)?=(?!=)/g);
+  return assigned.some(([, name]) => name === object);
 }
 
 /** Empty for Node's own scripts and for evaluated code. */
