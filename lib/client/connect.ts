@@ -237,13 +237,14 @@ type Tools = ReturnType<typeof createTools>;
 
 function readersOf(tools: Tools, isSuperStream = false): Pick<Client, 'read' | 'pages' | 'follow'> {
   const { load, warn, readers } = tools;
+  const fixed = { isSuperStream, aheadTools: tools };
   const start = <Item>(
     options: ReadOptions,
     read: (
       options: ReadOptions & { readonly signal: AbortSignal },
     ) => AsyncGenerator<Item, void, void>,
   ): Reading<Item> =>
-    reading(withOwnWarnings({ ...requiring(options, 'stream'), isSuperStream }, warn), (bound) =>
+    reading(withOwnWarnings({ ...requiring(options, 'stream'), ...fixed }, warn), (bound) =>
       readers.run(bound, read),
     );
   return {

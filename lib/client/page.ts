@@ -73,6 +73,10 @@ export interface PageQuery extends ReadFilterOptions {
   readonly warn?: Warn | undefined;
 }
 
+const OFFER_PATTERN = /^[0-9]{1,15}(?:, ?[0-9]{1,15})*$/;
+/** Kept beside the pages, because callers get those. */
+const offers = new WeakMap<Page, readonly number[]>();
+
 export async function loadPage(
   transport: Transport,
   query: PageQuery,
@@ -109,7 +113,15 @@ async function requestPage(
     waitMs: (waitSeconds ?? 0) * 1_000,
   });
   reportReadWarnings(response.headers, query);
-  return decodePage(response, query);
+  const page = decodePage(response, query);
+  const offer = response.headers.get('varve-ahead') ?? '';
+  if (OFFER_PATTERN.test(offer)) offers.set(page, offer.split(',').map(Number));
+  return page;
+}
+
+/** Where the service suggests to end the pages after this one (SPEC LR23). */
+export function offeredEnds(page: Page): readonly number[] {
+  return offers.get(page) ?? [];
 }
 
 export function reportReadWarnings(headers: Headers, { warn }: PageQuery): void {

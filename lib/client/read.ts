@@ -1,6 +1,6 @@
 /**
- * Reads pages from a position to the tail, prefetching one page. Resumes after connection failures without duplicating
- * or skipping messages.
+ * Reads pages from a position to the tail, prefetching at least one page. Resumes after connection failures without
+ * duplicating or skipping messages.
  */
 import { READ_LIMIT_MAX } from '../wire/request-limits.ts';
 import type { ReadFilterOptions } from './filter.ts';
@@ -9,6 +9,7 @@ import type { Message } from './message.ts';
 import type { Warn } from './options.ts';
 import type { DateLike } from './outgoing-delay.ts';
 import type { Gap, Page, PageQuery } from './page.ts';
+import { type AheadTools, PagesAhead } from './pages-ahead.ts';
 import { type Position, writePosition } from './position.ts';
 import { letRequestsLeave } from './timer.ts';
 
@@ -42,7 +43,10 @@ export interface StartOptions extends ReadFilterOptions {
   readonly onFuture?: 'clamp' | 'error';
   /** Fails with `stream_recreated` unless the stream has this id. */
   readonly ifStreamId?: string;
-  /** Page size, 4 MiB at most. The default is 1 MiB, or 4 MiB that arrive compressed. Two pages are in memory at a time. */
+  /**
+   * Page size, 4 MiB at most. With it, two pages are in memory at a time. The default is 1 MiB, or 4 MiB that arrive
+   * compressed; on AWS, up to eight of those are then requested ahead, and stay compressed until they are read.
+   */
   readonly pageBytes?: number;
   readonly signal?: AbortSignal;
 }
@@ -61,6 +65,11 @@ export interface ReportsGeneration {
 
 interface ReportsWarnings {
   readonly warn?: Warn | undefined;
+}
+
+interface ReadsAhead {
+  /** Without it, only the next page is prefetched. */
+  readonly aheadTools?: AheadTools;
 }
 
 export type LoadPage = (query: PageQuery, signal: AbortSignal) => Promise<Page>;
@@ -149,14 +158,16 @@ export async function loadTracked(
 
 export async function* readPages(
   load: LoadPage,
-  options: ReadOptions & ReportsGeneration & { readonly signal: AbortSignal },
+  options: ReadOptions & ReportsGeneration & ReadsAhead & { readonly signal: AbortSignal },
   cursor: ReadCursor = startOf(options),
 ): AsyncGenerator<Page, void, void> {
   const abort = linkAbort(options.signal);
   let left = options.limit ?? Number.POSITIVE_INFINITY;
   let { sourceId } = cursor;
-  const loadAt = (place: ReadCursor) => {
+  const ahead = pagesAheadOf(load, options, abort.signal);
+  const loadAt = (place: ReadCursor, previous?: Page) => {
     const query = { ...pageQuery(options, place), limit: Math.min(left, READ_LIMIT_MAX) };
+    if (ahead && previous) return ahead.after(previous, query, left);
     return query.track ? loadTracked(load, query, abort.signal) : load(query, abort.signal);
   };
   try {
@@ -168,7 +179,7 @@ export async function* readPages(
       sourceId = page.sourceId ?? sourceId;
       if (sourceId !== undefined) options.onSource?.(sourceId);
       const behind = { from: page.next, streamId: page.streamId, sourceId };
-      prefetch = isLast(page, left) ? undefined : loadAt(behind);
+      prefetch = isLast(page, left) ? undefined : loadAt(behind, page);
       // Prevents an unhandled rejection. The error is thrown when the page is awaited.
       prefetch?.catch(() => undefined);
       // Otherwise a caller that processes the page synchronously would delay the prefetch until it is done.
@@ -179,6 +190,16 @@ export async function* readPages(
   } finally {
     abort.end();
   }
+}
+
+/** A caller that sets the size of pages expects two of them in memory. */
+function pagesAheadOf(
+  load: LoadPage,
+  { aheadTools, pageBytes }: ReadOptions & ReadsAhead,
+  signal: AbortSignal,
+): PagesAhead | undefined {
+  if (aheadTools === undefined || pageBytes !== undefined) return undefined;
+  return new PagesAhead(aheadTools, { load, signal });
 }
 
 /** A page that makes no progress before the tail has reached `until`. */

@@ -185,6 +185,12 @@ export interface LogStore extends TailWrites {
   readBlocks(range: BlockRange): Promise<readonly StoredBlock[]>;
 
   /**
+   * Where the pages from `from` on should end, in ascending order (SPEC LR23). `end` does not limit them. Only a store
+   * that serves concurrent pages faster has this.
+   */
+  pageEnds?(range: BlockRange): Promise<readonly number[]>;
+
+  /**
    * Returns an offset up to which the messages certainly fit in `bytesMax`, without reading them. A store may always
    * return undefined; the caller must then read.
    */

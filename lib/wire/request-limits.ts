@@ -23,6 +23,9 @@ export const KEYS_PER_REQUEST_MAX = 100;
 
 export const READ_LIMIT_MAX = 10_000;
 
+/** The pages that one reader requests at once (SPEC LR23). */
+export const PAGES_AHEAD_MAX = 8;
+
 export const NACK_DELAY_MS_MAX = 30 * 86_400_000;
 
 /** The different failures that are recorded for one push call, each of which is a write. */

@@ -53,6 +53,7 @@ const READS = new Set([
   'readChunks',
   'scanChunks',
   'readBlocks',
+  'pageEnds',
   'measure',
   'findTime',
   'usage',

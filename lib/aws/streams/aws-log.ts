@@ -9,6 +9,7 @@ import { commitToStream } from '../publish/commit-stream.ts';
 import { findPublisher, listPublishers } from '../publish/publisher-list.ts';
 import { findTime } from '../read/find-time.ts';
 import { measureRange } from '../read/measure-range.ts';
+import { pageEnds } from '../read/page-ends.ts';
 import { readBlocks, readChunks, scanChunks } from '../read/read-chunks.ts';
 import { retainStream } from '../segments/retain-stream.ts';
 import { findKeys, mayHaveKeys } from '../values/find-keys.ts';
@@ -34,6 +35,7 @@ export function createAwsLog(context: AwsContext): LogStore {
     },
     readChunks: (range) => readChunks(context, range),
     readBlocks: (range) => readBlocks(context, range),
+    pageEnds: (range) => pageEnds(context, range),
     scanChunks: (range, filter) => scanChunks(context, range, filter),
     measure: (range) => measureRange(context, range),
     findTime: (query) => findTime(context, query),

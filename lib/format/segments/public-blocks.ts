@@ -18,7 +18,7 @@ export interface BlockRun {
 }
 
 /** Below this many logical bytes, a page that joins several pieces saves more requests than compression saves time. */
-const RUN_BYTES_MIN = 512 * 1024;
+export const RUN_BYTES_MIN = 512 * 1024;
 
 /** Consecutive whole blocks, starting with the one that contains `from`. */
 export function publicBlocks(index: SegmentIndex, range: Range): BlockRun | undefined {

@@ -62,6 +62,12 @@ export function describeHeaders(schemas: JsonSchemas): { readonly [name: string]
       required: false,
       schema: json(gap),
     },
+    'Varve-Ahead': {
+      description:
+        'For a page of compressed blocks on AWS: the offsets at which the following pages should end, separated by commas. A reader may request that many pages at once, each with `from` and `limit`.',
+      required: false,
+      schema: { type: 'string', pattern: '^[0-9]+(,[0-9]+)*$' },
+    },
     'Varve-Generation': {
       description: 'For a read from a consumer’s stored offset: the `generation` to commit with.',
       required: false,

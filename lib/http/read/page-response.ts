@@ -171,6 +171,7 @@ export function metadataHeaders(
     ...(metadata.gap && { 'varve-gap': JSON.stringify(serializeGap(metadata.gap)) }),
     ...(metadata.generation !== undefined && { 'varve-generation': String(metadata.generation) }),
     ...(metadata.clamped && { 'varve-clamped': 'true' }),
+    ...(metadata.ahead?.length && { 'varve-ahead': metadata.ahead.join(',') }),
     ...(warnings && { 'varve-warnings': asciiJson(warnings.map(shortened)) }),
   });
 }

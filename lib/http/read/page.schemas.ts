@@ -125,6 +125,7 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
       'Varve-Up-To-Date?',
       'Varve-Gap?',
       'Varve-Clamped?',
+      'Varve-Ahead?',
       'Varve-Generation?',
       'Varve-Warnings?',
       'ETag?',

@@ -17,6 +17,7 @@ const EXPOSED = [
   'Retry-After',
   'Server-Timing',
   'Traceparent',
+  'Varve-Ahead',
   'Varve-Clamped',
   'Varve-First',
   'Varve-Gap',

@@ -44,6 +44,8 @@ export interface PageMetadata extends Restorable {
   readonly tail: Offset;
   readonly next: Offset;
   readonly upToDate: boolean;
+  /** Where the following pages should end (SPEC LR23). */
+  readonly ahead?: readonly number[];
 }
 
 export interface MessagePage extends PageMetadata {
@@ -90,7 +92,8 @@ async function readBlockPage(
   const last = blocks.at(-1);
   if (last === undefined) return undefined;
   const next = offset(last.base + last.count);
-  return { ...messagePage({ chunks: [], ended: 'chunks', next, state }, start), blocks };
+  const ahead = (await log.pageEnds?.({ streamId, first, from: next, end, bytesMax })) ?? [];
+  return { ...messagePage({ chunks: [], ended: 'chunks', next, state }, start), blocks, ahead };
 }
 
 async function readOrWait(
