@@ -1,7 +1,7 @@
 /**
  * Function instances that share only a table and a bucket, in virtual time. The table throttles each partition key at
- * DynamoDB's limits, and a transaction locks its items until it commits. CPU time is not modelled. stage.ts adds
- * the scheduled functions.
+ * DynamoDB's limits, and a transaction locks its items until it commits. Each call takes CPU time of its
+ * instance, and other computing is free. stage.ts adds the scheduled functions.
  */
 
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
@@ -9,12 +9,14 @@ import { createPollingWaker } from '../../../lib/aws/read/polling-waker.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
+import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
 import { writeUnits } from '../../simulation/consumed-units.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
+import { CALL_MS, withCpuTime } from './instance-cpu.ts';
 import { createDraw } from './slow-stores.ts';
 
 const UNITS_PER_SECOND = { write: 1_000, read: 3_000 };
@@ -25,8 +27,9 @@ const TABLE_BURST_MS = 300_000;
 /** As in lib/aws/sdk/aws-call.ts. */
 const BACKOFFS = { conflict: [10, 200], throttled: [50, 1_000] };
 const CONTENTION_MS_MAX = 5_000;
+const API_MEMORY_MB = 1_024;
 
-export function createFleet(seed: number) {
+export function createFleet(seed: number, { callMs = CALL_MS } = {}) {
   const { clock, run } = virtualTime();
   const [draw, chance] = [createDraw(seed), seededRandom(seed)];
   const [table, objects] = [createMemoryTable(), createMemoryObjects()];
@@ -77,9 +80,10 @@ export function createFleet(seed: number) {
     });
     return { store, components, meter, telemetry: options.telemetry ?? telemetry };
   }
-  function connect() {
+  function connect(memoryMb = API_MEMORY_MB) {
     const seen = { throttled: Number.NEGATIVE_INFINITY };
-    return { ...slow, table: limited.port(seen), throttledMs: () => seen.throttled };
+    const stores = { ...slow, table: limited.port(seen), throttledMs: () => seen.throttled };
+    return withCpuTime({ clock, sleep }, stores, { callMs, memoryMb });
   }
   const instance = (stores = connect()) => open(stores).components;
   return {
@@ -90,9 +94,9 @@ export function createFleet(seed: number) {
     open,
     /** The stores with their latencies and limits. */
     slow,
-    /** The same for one instance, which learns when it is throttled. */
+    /** The same for one instance, which pays CPU time and learns when it is throttled. */
     connect,
-    maintenance: () => open(slow).store.maintenance,
+    maintenance: () => open(connect(STAGE.maintainMemoryMb)).store.maintenance,
     table,
     objects,
     /** An instance without latency or limits, for preparing data. Its backlogs are on S3, the slower case. */

@@ -41,9 +41,9 @@ const WORK = {
 
 export function createStage(
   seed: number,
-  { pushInvocations, autoExpress, claimingMs = 540_000 } = {},
+  { pushInvocations, autoExpress, callMs, claimingMs = 540_000 } = {},
 ) {
-  const fleet = createFleet(seed);
+  const fleet = createFleet(seed, { callMs });
   const { clock } = fleet;
   const account = createAccount(fleet);
   const functions = Object.fromEntries(
@@ -61,7 +61,7 @@ export function createStage(
     if (!isUnavailable(error)) bugs.push(error);
   };
 
-  function start(name: FunctionName, stores = fleet.connect()) {
+  function start(name: FunctionName, stores = fleet.connect(STAGE[`${name}MemoryMb`])) {
     const { allows, wakes } = functions[name];
     const admit = async (calls: Call[]) => {
       if (instance.isKilled) await new Promise(() => {});

@@ -146,7 +146,7 @@ test.for([
 );
 
 test('PU20: only long backoffs wait for the schedule, and they keep no function running', async () => {
-  const stage = createStage(1);
+  const stage = createStage(1, { callMs: 0 });
   const { fastApi, clock, sleep, run } = stage;
   const times = [[], []];
   stage.push.call = async ({ chunks }) => times[chunks[0].base].push(clock.elapsedMs()) && FAILED;

@@ -91,7 +91,7 @@ test('Q5 Q6: a request leaves a long sweep to the schedule, and a receive gets t
 });
 
 test('Q5 L11: a request wakes the deliver function for the rest of a sweep, and it stays to the end', async () => {
-  const stage = createStage(1);
+  const stage = createStage(1, { callMs: 0 });
   const { declare, fill, pass, view } = setUp(stage);
   await declare('q');
   await fill(1_500);
