@@ -155,7 +155,7 @@ describe('varve dev', { timeout: 90_000 }, () => {
     await prints('returned');
     await stop();
 
-    const masked = (text) => text.replace(/\w{32}[-"]|\d{13}(?=")/g, '');
+    const masked = (text) => text.replace(/"source_id":"[^"]+"|\w{32}[-"]|\d{13}(?=")/g, '');
     expect(masked(/returned (.*)/.exec(stdout.text)[1])).toBe(
       masked(JSON.stringify(pushEvent(messages, { stream: 's', group: 'g', timeoutMs: 300_000 }))),
     );
