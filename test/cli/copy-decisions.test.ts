@@ -187,6 +187,9 @@ test('CP7: a new copy warns of another copy of its source before it writes', asy
   await fill('other', 'x');
   for (const command of ['copy other b --create', 'copy a b --limit 2'])
     expect((await varve(command)).err).toBe('');
+  await varve('copy a c --create --limit 2');
+  expect((await varve('copy a c --from 2')).err).toBe('');
+  expect((await varve('copy a c --from 4')).err).toContain('another copy');
   const send = fetch;
   vi.stubGlobal('fetch', (input, init) =>
     init.method === 'POST' ? new Response('', { status: 403 }) : send(input, init),

@@ -75,4 +75,5 @@ test('CP3: a restore stops only the copies that are past its point', {
     running: await texts('running'),
     past: await texts('past'),
   }).toEqual({ below: 'abcdefg', at: 'abcdefg', limited: 'abcd', running: 'ade', past: 'abcx' });
+  expect(await copy('s past --from 3')).toMatchObject({ code: 0, err: '' });
 });

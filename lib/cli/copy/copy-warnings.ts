@@ -3,7 +3,8 @@ import type { Stream, StreamInfo } from '../../client/connect.ts';
 import type { PublisherInfo } from '../../client/stream.ts';
 import { quote } from '../../core/quote.ts';
 import { collect, optional } from '../../health/loading.ts';
-import { isCopyOf, latestRecord } from './progress.ts';
+import { isCopyOf, latestRecord, originOf, type Selection } from './progress.ts';
+import { restorePoint } from './source.ts';
 
 const NAMED_GROUPS_MAX = 5;
 
@@ -21,12 +22,19 @@ export async function holdWarning(source: Stream, info: StreamInfo): Promise<str
   return `the source has ${subject}. Copied messages get new offsets, so a model that stores offsets would ignore new events of the copy; rebuild it as a new model, with a group that starts at first`;
 }
 
-/** For a copy that has no progress yet. */
+/** For a copy that has no progress yet. A start at an offset after the others, as an error advises, repeats nothing. */
 export function otherCopyWarning(
   publishers: readonly PublisherInfo[],
-  { name, stream_id: streamId }: StreamInfo,
+  info: StreamInfo,
+  { from }: Selection,
 ): string | undefined {
-  const other = latestRecord(publishers.filter((one) => isCopyOf(one.name, streamId)));
+  const { name, stream_id: streamId } = info;
+  const start = typeof from === 'number' ? from : -1;
+  const overlaps = (one: PublisherInfo): boolean =>
+    start <= one.publishing_id && start < (restorePoint(info, originOf(one.name)) ?? Infinity);
+  const other = latestRecord(
+    publishers.filter((one) => isCopyOf(one.name, streamId) && overlaps(one)),
+  );
   if (other === undefined) return undefined;
   return `the destination has another copy of ${quote(name)}, which has reached offset ${other.publishing_id + 1}. This is a separate copy, so messages that both select are stored twice; to continue the other one, repeat its selection and --name`;
 }

@@ -157,7 +157,7 @@ async function planCopy(stream: Stream, request: CopyRequest): Promise<CopyPlan>
   const start = await startOf(stream, { info, records, selection });
   const warnings = [
     start.from > info.next ? await checkStart(stream, start.from, request) : undefined,
-    records.some(Boolean) ? undefined : otherCopyWarning(publishers, info),
+    records.some(Boolean) ? undefined : otherCopyWarning(publishers, info, selection),
     await holdWarning(stream, info),
   ].filter((warning) => warning !== undefined);
   return { copyId, destination, records, warnings, ...start };

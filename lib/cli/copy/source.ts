@@ -65,7 +65,7 @@ export function requireOrigin(
 }
 
 /** Infinity without a later restore. Undefined if the source's history does not include the origin. */
-function restorePoint({ restores = [] }: StreamInfo, origin: Origin): number | undefined {
+export function restorePoint({ restores = [] }: StreamInfo, origin: Origin): number | undefined {
   const known = restores.findIndex(({ at }) => at === origin.restoredAt);
   if (known < 0 && origin.restoredAt !== 0) return undefined;
   return Math.min(...restores.slice(known + 1).map(({ next }) => next));
