@@ -39,7 +39,7 @@ export interface ConsumerOptions {
 /** Read options without `from`, because reading starts at the stored offset. */
 export interface ConsumeOptions
   extends ReadFilterOptions,
-    Pick<StartOptions, 'onGap' | 'pageBytes' | 'signal' | 'fromDefault'> {
+    Pick<StartOptions, 'onGap' | 'onFuture' | 'pageBytes' | 'signal' | 'fromDefault'> {
   /** Maximum messages per page. */
   readonly pageMessages?: number;
   /** Commits and ends at the tail: immediately with `true`, or once no message has arrived for this long. */

@@ -173,7 +173,7 @@ export const normalize = {
   read: accepting('read', `${START} limit until`),
   follow: accepting('follow', START),
   consumer: accepting('consumer', 'stream name=consumer'),
-  consume: accepting('consume', `${PAGES} name=consumer pageMessages=limit stopWhenIdle`),
+  consume: accepting('consume', `${PAGES} name=consumer pageMessages=limit stopWhenIdle onFuture`),
   group: accepting('group', 'stream superStream name=group schema'),
   stream: accepting('stream', 'schema'),
   queue: accepting('queue', 'schema'),

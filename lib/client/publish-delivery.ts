@@ -15,6 +15,7 @@ import {
   parsePublishAnswer,
 } from './publish-batch.ts';
 import { pauseBeforeRetry, type Retrying } from './retry.ts';
+import type { RunningReaders } from './running-readers.ts';
 import { streamPath, type Transport } from './transport.ts';
 
 export interface DeliveryTarget {
@@ -35,6 +36,7 @@ export type Delivery =
 export interface DeliveryTools {
   readonly warn?: Warn;
   readonly combiner?: PublishCombiner;
+  readonly readers?: RunningReaders;
   readonly transport: Transport;
   readonly retrying: Retrying;
   readonly signal: AbortSignal;

@@ -6,8 +6,9 @@ import type { ReportsGeneration } from './read.ts';
 
 interface Reader {
   readonly key: string;
+  readonly stream: string;
   generation?: number | undefined;
-  sourceId?: string;
+  sourceId?: string | undefined;
 }
 
 type Items<Item> = AsyncGenerator<Item, void, void>;
@@ -32,21 +33,40 @@ export class RunningReaders {
     this.#ended.delete(keyOf(stream, consumer));
   }
 
+  /** For a program that has deleted the stream, or read it from `current`. Its acks may belong to that new source. */
+  forgetSources(stream: string, current?: string): void {
+    for (const reader of this.#ended.values())
+      if (reader.stream === stream && reader.sourceId !== current) reader.sourceId = undefined;
+  }
+
   /** Starts a reader, and tracks its generation. */
   run<Item, Options extends { readonly stream: string; readonly consumer?: string }>(
     options: Options,
     start: (options: Options & ReportsGeneration) => Items<Item>,
   ): Items<Item> {
     const { stream, consumer } = options;
-    if (consumer === undefined) return start(options);
-    const reader: Reader = { key: keyOf(stream, consumer) };
+    if (consumer === undefined) return start({ ...options, onSource: this.#sourceWatcher(stream) });
+    const reader: Reader = { key: keyOf(stream, consumer), stream };
     const onGeneration = (generation: number) => {
       reader.generation = generation;
     };
     const onSource = (sourceId: string): void => {
+      const isRestored = reader.sourceId !== undefined && reader.sourceId !== sourceId;
+      // A negative generation is an offset that the reader had reached, which the restore may have taken back.
+      if (isRestored && reader.generation !== undefined)
+        reader.generation = Math.max(reader.generation, 0);
       reader.sourceId = sourceId;
     };
     return this.#tracked(reader, start({ ...options, onGeneration, onSource }));
+  }
+
+  /** A follower reports its source with every event, so only a change counts. */
+  #sourceWatcher(stream: string): (sourceId: string) => void {
+    let latest: string | undefined;
+    return (sourceId) => {
+      if (sourceId !== latest) this.forgetSources(stream, sourceId);
+      latest = sourceId;
+    };
   }
 
   async *#tracked<Item>(reader: Reader, items: Items<Item>): Items<Item> {

@@ -216,6 +216,7 @@ export class Stream<Payload = unknown, Input = Payload> extends Handlers<Payload
   }
 
   delete(options?: DeleteOptions): Promise<void> {
+    this.#resource.tools.readers?.forgetSources(this.name);
     return this.#resource.delete(options);
   }
 

@@ -184,6 +184,44 @@ describe.for([
     expect(await stored(rig.restored)).toBe(10);
   });
 
+  test('C12: the acks of a follower go on after it went back', async () => {
+    const rig = await setUp(create, {
+      beforeBackup: (api) => ok(api, `PUT ${STREAM}/consumers/c`, { next: 2 }),
+    });
+    const client = rig.client();
+    const consumer = client.consumer({ stream: 's', name: 'c' });
+    const reader = client.stream('s').follow({ consumer: 'c' });
+    await take(reader, 8);
+    await consumer.ack(9);
+    rig.restore();
+    const [{ offset }] = await take(reader, 1);
+
+    expect(await consumer.ack(offset)).toBe(6);
+    await consumer.set(1);
+    await expect(consumer.ack(offset)).rejects.toMatchObject({ code: 'consumer_rewound' });
+    await reader.return();
+  });
+
+  test('C12: an ack is not capped for an ended reader, once the client has read the restored stream', async () => {
+    const rig = await setUp(create);
+    const client = rig.client();
+    await all(client.read({ stream: 's', consumer: 'c', from: 0 }));
+    rig.restore();
+    await all(client.read({ stream: 's' }));
+
+    expect(await client.consumer({ stream: 's', name: 'c' }).ack(9)).toBe(10);
+  });
+
+  test('O23: consume() takes onFuture', async () => {
+    const rig = await setUp(create);
+    const reader = rig.client().stream('s').consume({ name: 'c', onFuture: 'error' });
+    await take(reader, 1);
+    rig.restore();
+
+    await expect(reader.next()).rejects.toMatchObject({ code: 'stream_restored' });
+    expect(rig.warnings).toEqual([]);
+  });
+
   test('O23 A18: an event stream resumes at the point, also under a view token', async () => {
     const { original, restored } = await setUp(create);
     const [early, late] = [await events(original, 'limit=3'), await events(original, 'limit=10')];
@@ -236,3 +274,20 @@ test('O23: a response without a source id does not make a reader forget its own'
   expect([...older.messages][0].sourceId).toBeUndefined();
   expect(page.start).toBe(5);
 });
+
+test.for(['deleted', 'read'])(
+  'C12: an ack applies to a recreated stream that its client has %s',
+  async (step) => {
+    const api = createApi();
+    onTestFinished(() => api.close());
+    const client = clientOf(api);
+    const stream = client.stream('s');
+    await publish(api, ['old']);
+    await all(stream.consume({ name: 'c', stopWhenIdle: true }));
+    await (step === 'deleted' ? stream : clientOf(api).stream('s')).delete();
+    await publish(api, NEW);
+    if (step === 'read') await all(stream.read());
+
+    expect(await client.consumer({ stream: 's', name: 'c' }).ack(2)).toBe(3);
+  },
+);
