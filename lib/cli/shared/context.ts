@@ -136,7 +136,8 @@ export class Context {
   /** Prints each kind once, because an upload repeats it in every batch. */
   async #printWarnings(response: Response): Promise<void> {
     for (const { code, field, message } of await warningsIn(response)) {
-      const kind = `${code} ${field}`;
+      // A follower can meet several restores, and each takes it back.
+      const kind = code === 'stream_restored' ? message : `${code} ${field}`;
       // The field of an import or a policy has a path, and no flag.
       const text = /^dead_letter_/.test(field) ? withDeadLetterFlags(message) : message;
       if (!this.#warned.has(kind)) this.warn(`warning: ${text}`);
