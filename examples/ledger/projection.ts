@@ -29,12 +29,10 @@ interface Projection<State> extends Disposable {
   rows(): Record<string, State>;
 }
 
-/** Also describes `accounts` after a move to partitions. */
-async function describeAccounts(): Promise<{ id: string; events: number }> {
+/** Also works after a move to partitions. */
+async function idOfAccounts(): Promise<string> {
   const info = (await accounts.describe()) as StreamInfo | SuperStreamInfo;
-  if ('stream_id' in info) return { id: info.stream_id, events: info.next };
-  const events = info.partitions.reduce((sum, { next }) => sum + next, 0);
-  return { id: info.super_stream_id, events };
+  return 'stream_id' in info ? info.stream_id : info.super_stream_id;
 }
 
 /** A recreated stream starts again at offset 0, so it needs a new file. */
@@ -48,7 +46,7 @@ function needsRebuild(name: string, cause: string): Nack {
 }
 
 export async function hasProjection(name: string): Promise<boolean> {
-  return existsSync(fileOf(name, (await describeAccounts()).id));
+  return existsSync(fileOf(name, await idOfAccounts()));
 }
 
 const opened = new Map<string, Promise<Projection<unknown>>>();
@@ -63,19 +61,20 @@ export function projectionOfGroup<State>(name: string): Promise<Projection<State
 
 /** Rejects if the group would leave events out of its model. */
 async function checkGroup(name: string): Promise<void> {
-  const { id, events } = await describeAccounts();
-  const { settings, lag, dead } = await accounts.group(name).describe();
+  const group = await accounts.group(name).describe();
+  const { settings, partitions = [group], ready, inflight, deferred, dead } = group;
   if (settings?.['on_failure'] !== 'hold')
     throw new Error(
       `group ${name} needs an ordering and on_failure: hold; rebuild under a new name`,
     );
-  const hasFinishedEvents = lag.messages + dead < events;
-  if (hasFinishedEvents && !existsSync(fileOf(name, id)))
+  const taken = partitions.reduce((sum, { claimed = 0 }) => sum + claimed, 0);
+  const hasFinishedEvents = taken > ready + inflight + deferred + dead;
+  if (hasFinishedEvents && !(await hasProjection(name)))
     throw needsRebuild(name, `the model of group ${name} is not in this folder`);
 }
 
 export async function openProjection<State>(name: string): Promise<Projection<State>> {
-  const { id: streamId } = await describeAccounts();
+  const streamId = await idOfAccounts();
   const file = fileOf(name, streamId);
   const database = new DatabaseSync(file, { timeout: 5_000 });
   database.exec(`PRAGMA journal_mode = WAL;

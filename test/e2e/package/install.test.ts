@@ -24,7 +24,12 @@ import { IS_FULL } from '../../support/full-run.ts';
 import { fullTest } from '../../support/full-test.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { checkKilledCopy } from './killed-copy.ts';
-import { changeLedgerSource, followLedgerExample, LEDGER_CHANGES } from './ledger-example.ts';
+import {
+  changeLedgerSource,
+  followLedgerExample,
+  LEDGER_CHANGES,
+  startLedgerAfterFailure,
+} from './ledger-example.ts';
 import { testShopExample } from './shop-example.ts';
 import { testStartingPages } from './starting-pages.ts';
 
@@ -124,6 +129,9 @@ describe('from a tarball', () => {
 
   test('DV1 S24 S25: examples/ledger works as its guide says', () =>
     followLedgerExample({ at, sh, env }));
+
+  test('DV1 S25: examples/ledger starts its model after the first call has failed', () =>
+    startLedgerAfterFailure({ at, sh, env }));
 
   test.for(LEDGER_CHANGES.filter(({ key }) => IS_FULL || key === 'new'))(
     'O22: after $change and an event for $key, examples/ledger is exact or held',

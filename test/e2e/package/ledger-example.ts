@@ -83,6 +83,25 @@ export async function followLedgerExample({ at, sh, env }) {
   await soon(printed).toContain('the model of group balances is not in this folder');
 }
 
+/** The events then wait for a retry or behind their key, and none is finished. */
+export async function startLedgerAfterFailure(project) {
+  const { url, options, run } = await copyExample(project, 'tarball/ledger-failed');
+  const server = startInBackground(`npx varve serve --port ${new URL(url).port}`, options);
+  await soon(server.printed).toContain(url);
+  await run('npx varve apply -f varve.yaml');
+  const accounts = connect({ url }).stream('accounts');
+  for (const id of ['a', 'b', 'c'])
+    await accounts.publish({ key: 'ada', json: { type: 'Deposited', id, cents: 1 } });
+  const claim = await accounts.group('balances').receive({ max: 3 });
+  await claim.nack(claim.messages);
+  const { printed } = startInBackground('npx varve dev balances.ts=accounts/balances', options);
+
+  await soon(async () => printed() + (await run('node show.ts balances || true'))).toMatch(
+    /"ada":3|rebuild/,
+  );
+  expect(await run('node show.ts balances')).toBe('balances {"ada":3}');
+}
+
 /** Each leaves a server and the handler running, and returns the stream to publish to. */
 const CHANGES = {
   async 'a restore'({ serve, develop, deposit, run, balances }) {
