@@ -111,6 +111,20 @@ describe.each(STORES)('a narrowed filter, in %s', (store) => {
     expect(await drain(api)).toEqual([0, 1, 2]);
   });
 
+  test('F9: spares the messages of an expired lease, also once they are released', async ({
+    api,
+  }) => {
+    await start(api, events('AAP'), {});
+    await receive(api);
+    await api.clock.advance(30_000);
+    const { claim } = await receive(api);
+    await ok(api, `POST ${GROUP}/release`, { claim });
+
+    await ok(api, `PATCH ${GROUP}`, ONLY_PAID);
+
+    expect(await drain(api)).toEqual([0, 1, 2]);
+  });
+
   test('F9: spares returned dead letters, also once they are deferred', async ({ api }) => {
     await ok(api, 'PUT /v1/queues/failed');
     await ok(api, 'PUT /v1/exchanges/dead', { type: 'fanout' });
