@@ -16,7 +16,7 @@ import { measureFilteredReads } from './rows/filtered-reads.ts';
 import { measureGroupGrowth } from './rows/group-growth.ts';
 import { measureGroups } from './rows/groups.ts';
 import { measureIdempotency } from './rows/idempotency.ts';
-import { measureKeyHistory } from './rows/key-history.ts';
+import { measureActiveKeyHistory, measureKeyHistory } from './rows/key-history.ts';
 import { latencyTrial } from './rows/latency.ts';
 import { measureProjections } from './rows/projections.ts';
 import { measureReadsBeside } from './rows/reads-beside-publishes.ts';
@@ -132,6 +132,10 @@ function* steps(field: Field, options: RunOptions): Generator<Step | OwnStep | C
   yield {
     row: `a key's history in ${2 * options.catchUp} messages of 100000 keys`,
     runOwn: (place) => measureKeyHistory({ ...place, messages: 2 * options.catchUp }),
+  };
+  yield {
+    row: `a key's history in an active segment of ${options.catchUp / 50} single commits`,
+    runOwn: (place) => measureActiveKeyHistory({ ...place, messages: options.catchUp / 50 }),
   };
   yield {
     row: `trace: one key among ${options.catchUp} packed messages of 256 B`,

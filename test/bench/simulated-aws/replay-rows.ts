@@ -2,34 +2,10 @@
  * Packing and replay of single events. These rows add what matters to a replay to the fleet model: the S3 adapter's
  * hedged GETs, a function's bandwidth, and the time to reach it. Each measurement starts with empty caches.
  */
-import { createHedgedGet, rangeSizeClass } from '../../../lib/aws/sdk/hedged-get.ts';
+import { BYTES_PER_MS, INVOKE_MS, openInstance } from './api-function.ts';
 import { createHistory, FILTERS, readHistory, requirePacked } from './histories.ts';
 
-const BYTES_PER_MS = 75_000;
-const INVOKE_MS = 20;
 const { signal } = new AbortController();
-
-function openInstance({ clock, sleep, connect, open }) {
-  const stores = connect();
-  const { get, getRange, put } = stores.objects;
-  const hedged = createHedgedGet({ clock, hedged: { add() {} } });
-  let freeMs = 0;
-  async function transfer(bytes?: Uint8Array) {
-    freeMs = Math.max(freeMs, clock.elapsedMs()) + (bytes?.length ?? 0) / BYTES_PER_MS;
-    if (freeMs - clock.elapsedMs() >= 1) await sleep(freeMs - clock.elapsedMs());
-    return bytes;
-  }
-  const download = (sizeClass, send) =>
-    hedged.run(sizeClass, new AbortController().signal, send).then(transfer);
-  const objects = {
-    ...stores.objects,
-    put: async (name, bytes) => put(name, await transfer(bytes)),
-    get: (name) => download('whole', () => get(name)),
-    getRange: (name, range) =>
-      download(rangeSizeClass(range.end - range.start), () => getRange(name, range)),
-  };
-  return open({ ...stores, objects });
-}
 
 async function measure({ fleet, matches }, work) {
   const startMs = fleet.clock.elapsedMs();

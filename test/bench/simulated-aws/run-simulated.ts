@@ -23,6 +23,7 @@ import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publi
 import { PUSH_ROWS } from './push-rows.ts';
 import { PUSHED_SINGLE_ROWS } from './pushed-single-rows.ts';
 import { measureDelivery, measurePages } from './read-rows.ts';
+import { REBUILD_ROWS } from './rebuild-rows.ts';
 import { REPLAY_CPU_ROWS } from './replay-cpu-rows.ts';
 import { REPLAY_ROWS } from './replay-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
@@ -121,6 +122,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...DEDUPLICATED_ROWS,
       ...GENERATION_ROWS,
       ...OVERLOAD_ROWS,
+      ...REBUILD_ROWS,
       ...REPLAY_ROWS,
       ...REPLAY_CPU_ROWS,
     }),

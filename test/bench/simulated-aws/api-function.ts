@@ -1,0 +1,117 @@
+/**
+ * The API function on the fleet model, for the real client: each concurrent request takes an instance of the Lambda
+ * application, which starts with empty caches. Instances and clients each have a link of their own.
+ */
+import { createHedgedGet, rangeSizeClass } from '../../../lib/aws/sdk/hedged-get.ts';
+import { type Client, connect } from '../../../lib/client/connect.ts';
+import { createLambdaApp, type LambdaApp } from '../../../lib/http/lambda/lambda-app.ts';
+import { createBodyBudget } from '../../../lib/http/shared/body-budget.ts';
+import { createCrossOrigin } from '../../../lib/http/shared/cross-origin.ts';
+import { createAllTurns } from '../../../lib/http/shared/turns.ts';
+import { createUnsentResponses } from '../../../lib/http/shared/unsent-responses.ts';
+import { createHttpMetrics } from '../../../lib/http/system/http-metrics.ts';
+import { timerOf } from '../../support/client/client-timers.ts';
+import { createQueue } from './instance-cpu.ts';
+
+export const BYTES_PER_MS = 75_000;
+export const INVOKE_MS = 20;
+const LIMITS = { waitMsMax: 5_000, followMsMax: 55_000 };
+const INVOCATION = { awsRequestId: 'bench', getRemainingTimeInMillis: () => 60_000 };
+
+/** An instance with the S3 adapter's hedged GETs and a function's bandwidth. `options` go to its store. */
+export function openInstance(fleet, options = {}) {
+  const stores = fleet.connect();
+  const { get, getRange, put } = stores.objects;
+  const hedged = createHedgedGet({ clock: fleet.clock, hedged: { add() {} } });
+  const transfer = createLink(fleet);
+  const download = (sizeClass, send) =>
+    hedged.run(sizeClass, new AbortController().signal, send).then(transfer);
+  const objects = {
+    ...stores.objects,
+    put: async (name, bytes) => put(name, await transfer(bytes)),
+    get: (name) => download('whole', () => get(name)),
+    getRange: (name, range) =>
+      download(rangeSizeClass(range.end - range.start), () => getRange(name, range)),
+  };
+  return fleet.open({ ...stores, objects, ...options });
+}
+
+/** The result resolves to its argument once that has been transferred. */
+function createLink(fleet) {
+  const occupy = createQueue(fleet);
+  return async (bytes?: Uint8Array) => {
+    await occupy((bytes?.length ?? 0) / BYTES_PER_MS);
+    return bytes;
+  };
+}
+
+function startApp(fleet, options): LambdaApp {
+  const { components, meter, telemetry } = openInstance(fleet, options);
+  const bodies = createBodyBudget();
+  const http = {
+    components,
+    telemetry,
+    bodies,
+    metrics: createHttpMetrics(meter, bodies),
+    about: { version: '0.0.0', store: 'aws', startedMs: 0 },
+    insecure: true,
+    crossOrigin: createCrossOrigin([]),
+    closing: new AbortController().signal,
+    unsent: createUnsentResponses(),
+    turns: createAllTurns(),
+  };
+  return createLambdaApp(http, LIMITS);
+}
+
+export function createApiFunction(fleet, options = {}) {
+  const idle: LambdaApp[] = [];
+  const usage = { instances: 0, requests: 0, sentBytes: 0 };
+
+  async function invoke(url: URL, { method, headers, body }: RequestInit) {
+    await fleet.sleep(INVOKE_MS);
+    if (idle.length === 0) usage.instances++;
+    const app = idle.pop() ?? startApp(fleet, options);
+    const event = {
+      rawPath: url.pathname,
+      rawQueryString: url.search.slice(1),
+      headers,
+      requestContext: { http: { method } },
+      ...(body && { body: Buffer.from(body).toString('base64') }),
+      isBase64Encoded: true,
+    };
+    const result = await app.buffer(event, INVOCATION);
+    idle.push(app);
+    const bytes = Buffer.from(result.body, result.isBase64Encoded ? 'base64' : 'utf8');
+    usage.requests++;
+    usage.sentBytes += bytes.length;
+    return { bytes, status: result.statusCode, headers: result.headers };
+  }
+
+  function client(): Client {
+    const transfer = createLink(fleet);
+    async function fetch(url: string, init: RequestInit): Promise<Response> {
+      const { bytes, ...head } = await invoke(new URL(url), init);
+      await transfer(bytes);
+      return new Response(bytes.length > 0 ? bytes : null, head);
+    }
+    return connect({ url: 'http://127.0.0.1:4600', fetch, timer: timerOf(fleet.clock) });
+  }
+  return { client, usage };
+}
+
+/** Runs work of a client. It yields to the real event loop, during which the time would jump to a distant alarm. */
+export async function runTicking<Value>(
+  { clock, run },
+  work: () => Promise<Value>,
+): Promise<Value> {
+  let cancel = () => {};
+  const tick = () => {
+    cancel = clock.alarm(1, tick);
+  };
+  tick();
+  try {
+    return await run(work());
+  } finally {
+    cancel();
+  }
+}
