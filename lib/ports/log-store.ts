@@ -61,6 +61,8 @@ export interface ChunkRange {
 export interface BlockRange extends ChunkRange {
   /** The stream's first retained offset. */
   readonly first: Offset;
+  /** A store with `pageEnds` calls this with the end of the blocks, before it fetches them. */
+  readonly onSelected?: (end: Offset) => void;
 }
 
 /** A packed block in its stored form (wire/block). Offsets [base, base + count). */

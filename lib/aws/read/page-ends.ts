@@ -92,7 +92,7 @@ function* pagesOfPiece(
     const end = Math.min(from + READ_LIMIT_MAX, index.end);
     const run = publicBlocks(index, { first, from, end, bytesMax });
     // Without a run, the messages are sent decoded. That is usually the short rest of the piece.
-    from = run?.blocks.at(-1)?.end ?? end;
+    from = run?.next ?? end;
     yield { end: from, storedBytes: run === undefined ? RUN_BYTES_MIN : run.end - run.start };
   }
 }

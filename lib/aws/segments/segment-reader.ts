@@ -109,6 +109,7 @@ export class SegmentReader {
     const index = await this.#index(of);
     const run = index && publicBlocks(index, range);
     if (run === undefined) return [];
+    range.onSelected?.(offset(run.next));
     const stored = await this.#objects.getRange(of.name, { start: run.start, end: run.end });
     return stored ? checked(() => splitBlocks(run, stored, `object ${of.name}`)) : [];
   }

@@ -12,6 +12,8 @@ interface Range {
 
 export interface BlockRun {
   readonly blocks: readonly SegmentBlock[];
+  /** The offset after the last block. */
+  readonly next: number;
   /** The blocks occupy bytes [start, end) of the object. */
   readonly start: number;
   readonly end: number;
@@ -34,7 +36,8 @@ export function publicBlocks(index: SegmentIndex, range: Range): BlockRun | unde
     size += block.size;
   }
   const start = blocks[0]?.start ?? 0;
-  return bytes < RUN_BYTES_MIN ? undefined : { blocks, start, end: start + size };
+  const next = blocks.at(-1)?.end ?? range.from;
+  return bytes < RUN_BYTES_MIN ? undefined : { blocks, next, start, end: start + size };
 }
 
 /** `stored` holds the run's bytes. Throws `CorruptChunk`, naming `what`, if they are damaged. */

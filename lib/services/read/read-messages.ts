@@ -88,11 +88,19 @@ async function readBlockPage(
   if (bytesMax === undefined || !isPlain || start.offset >= sealedEnd(state)) return undefined;
   const { streamId, first } = state;
   const end = offset(Math.min(state.next, start.offset + limit));
-  const blocks = await log.readBlocks({ streamId, first, from: start.offset, end, bytesMax });
+  const range = { streamId, first, from: start.offset, end, bytesMax };
+  let planning: Promise<readonly number[]> | undefined;
+  // Planning can take a request of its own, so it overlaps with the one for the blocks.
+  const onSelected = (from: Offset): void => {
+    planning = log.pageEnds?.({ ...range, from });
+    // Prevents an unhandled rejection until it is awaited.
+    planning?.catch(() => undefined);
+  };
+  const blocks = await log.readBlocks({ ...range, onSelected });
+  const ahead = (await planning) ?? [];
   const last = blocks.at(-1);
   if (last === undefined) return undefined;
   const next = offset(last.base + last.count);
-  const ahead = (await log.pageEnds?.({ streamId, first, from: next, end, bytesMax })) ?? [];
   return { ...messagePage({ chunks: [], ended: 'chunks', next, state }, start), blocks, ahead };
 }
 

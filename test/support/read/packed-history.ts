@@ -4,7 +4,7 @@ import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { type ApiOptions, createApi, type LocalApi, START_MS } from '../api.ts';
 import { openStoreInMemory } from '../memory-store.ts';
 
-export const SEGMENT_MESSAGES = 10;
+const SEGMENT_MESSAGES = 10;
 const MESSAGE_BYTES = 55_000;
 /** Later than anything that a history's own clock reaches. */
 const COPY_START_MS = START_MS + 1_800_000;
