@@ -13,10 +13,12 @@ import type { ReadAhead } from './read/read-ahead.ts';
 import type { RefCache } from './read/ref-cache.ts';
 import type { PackingTurns } from './segments/packing-turns.ts';
 import type { SegmentCache } from './segments/segment-cache.ts';
+import type { PlacedPiece } from './segments/segment-item.ts';
 import type { SegmentReader } from './segments/segment-reader.ts';
 import type { Objects } from './shared/objects.ts';
 import type { Table } from './shared/table.ts';
 import type { StoreMetrics } from './store-metrics.ts';
+import type { PlacedRef } from './streams/placed-refs.ts';
 import type { StreamLoader } from './streams/stream-loader.ts';
 import type { SuperStreamCache } from './super-streams/super-stream-cache.ts';
 
@@ -50,11 +52,17 @@ export interface AwsContext {
   readonly chunks: ChunkReader;
   readonly segments: SegmentReader;
   readonly packed: SegmentCache;
+  /** By stream id, with the elapsed time at which each was read. */
+  readonly draftLists: LRUCache<string, { drafts: readonly PlacedPiece[]; atMs: number }>;
+  /** When a read of this process last asked for a draft, by stream id. */
+  readonly draftRequests: LRUCache<string, number>;
   readonly readAhead: ReadAhead;
   readonly packingTurns: PackingTurns;
   /** Ends a maintenance run. */
   readonly signal?: AbortSignal;
   readonly refCache: RefCache;
+  /** By stream id, and sized by the number of refs. */
+  readonly looseRefs: LRUCache<string, readonly PlacedRef[]>;
   /** The due time of the express flush that this process last scheduled, by stream id. */
   readonly scheduledFlushes: LRUCache<string, number>;
   readonly autoExpress: AutoExpress;

@@ -88,7 +88,10 @@ export function createAwsContext({
     scheduledFlushes: recentEntries(10_000),
     segments,
     packed,
+    draftLists: recentEntries(200),
+    draftRequests: recentEntries(1_000),
     readAhead: new ReadAhead(segments, packed),
+    looseRefs: recentEntries(32_768),
     refCache: new RefCache(options.clock),
   };
 }

@@ -67,10 +67,15 @@ export async function removeExpressItems(
   return counts.reduce((sum, count) => sum + count);
 }
 
+/** The express chunks below this offset are in bundles. */
+export async function loadFlushedEnd(table: Table, streamId: StreamId): Promise<number> {
+  const cursor = await table.get(expressCursorKey(streamId));
+  return cursor === undefined ? 0 : numberOf(cursor, 'e');
+}
+
 /** Returns true if the cursor reached `end`. */
 async function flushIndex(context: AwsContext, streamId: StreamId, end: number): Promise<boolean> {
-  const cursor = await context.table.get(expressCursorKey(streamId));
-  let next = cursor === undefined ? 0 : numberOf(cursor, 'e');
+  let next = await loadFlushedEnd(context.table, streamId);
   if (next >= end) return true;
   const batch: Bundle[] = [];
   let [count, flushed] = [0, 0];

@@ -19,6 +19,7 @@ import { auditTornGroups } from '../restore/repair-groups.ts';
 import { auditNotes } from '../restore/repair-notes.ts';
 import { repairTable } from '../restore/repair-table.ts';
 import { referencedChunks, referencedPieces } from '../segments/collect-objects.ts';
+import { loadDrafts } from '../segments/draft-list.ts';
 import { SegmentCache } from '../segments/segment-cache.ts';
 import { textOf } from '../shared/attribute.ts';
 import { objectNames } from '../shared/objects.ts';
@@ -34,6 +35,7 @@ import { GRACE_MS, horizonAt } from '../streams/horizon.ts';
 import { auditDelayed } from './audit-delayed.ts';
 import { auditGroups, auditRecords } from './audit-records.ts';
 import { auditStream } from './audit-stream.ts';
+import { hasRemovalDue } from './due-work.ts';
 
 /** Twice the time that the grace period and the next hourly collection take. */
 const ORPHAN_AGE_MS = 4 * GRACE_MS;
@@ -98,7 +100,9 @@ async function auditObjects(
   }
   if (suspects.length === 0) return;
   const now = await referred(context, streamId);
-  for (const name of suspects) {
+  // An old draft may have been replaced only just now.
+  const awaitsRemoval = await hasRemovalDue(context, streamId);
+  for (const name of suspects.filter((one) => !(awaitsRemoval && parseSegmentObjectName(one)))) {
     if (!now.has(idOf(name) ?? '')) reportOrphan(watcher, name);
   }
 }
@@ -124,7 +128,13 @@ async function referred(context: AwsContext, streamId: StreamId): Promise<Readon
   const stream = await context.streams.loadById(streamId);
   if (stream === undefined) return new Set();
   const chunks = await referencedChunks(context.table, stream.tail);
-  return new Set(chunks.keys()).union(await referencedPieces(context.table, streamId));
+  const pieces = await referencedPieces(context.table, streamId);
+  const { drafts } = await loadDrafts(context.table, streamId);
+  return new Set([
+    ...chunks.keys(),
+    ...pieces.keys(),
+    ...drafts.map(({ ulid }) => formatUlid(ulid)),
+  ]);
 }
 
 interface ForeignAudit {

@@ -16,6 +16,7 @@ import { scheduleExpiry } from '../expiry/record-activity.ts';
 import { flushExpress } from '../express/flush-express.ts';
 import { advanceHorizon } from '../publish/fence-ulid.ts';
 import { collectObjects } from '../segments/collect-objects.ts';
+import { draftSegment } from '../segments/draft-segment.ts';
 import { maintainSegments } from '../segments/maintain-segments.ts';
 import { removeDropped } from '../segments/remove-dropped.ts';
 import { removePacked } from '../segments/remove-packed.ts';
@@ -38,7 +39,7 @@ interface WorkDone {
 }
 
 /** The tasks guarded by the tail's work version. */
-type TailWork = Exclude<DueKind, 'consumers' | 'super_stream' | 'express' | 'expiry'>;
+type TailWork = Exclude<DueKind, 'consumers' | 'super_stream' | 'express' | 'expiry' | 'drafts'>;
 
 const WORK: {
   readonly [Kind in TailWork]: (context: AwsContext, stream: CachedStream) => Promise<WorkDone>;
@@ -79,11 +80,11 @@ const LANES = {
   cleanup: 32,
   /** Leaves most of the registry's write capacity to requests. */
   expiry: 8,
+  /** Works only while no task of `segments` is due. */
+  drafts: 8,
 } as const;
 
 type Lane = keyof typeof LANES;
-
-const LANE_NAMES: readonly Lane[] = ['flushes', 'segments', 'cleanup', 'expiry'];
 
 interface DueTask {
   readonly id: string;
@@ -95,7 +96,8 @@ interface DueTask {
 
 /** Tasks that share a stream's work version would undo each other's completion, so they form one sequence. */
 function sequenceOf({ kind, streamId }: DueTask): string {
-  return `${kind === 'express' || kind === 'expiry' ? kind : 'tail'} ${streamId}`;
+  const isOwn = kind === 'express' || kind === 'expiry' || kind === 'drafts';
+  return `${isOwn ? kind : 'tail'} ${streamId}`;
 }
 
 function idOf({ key }: DueItem): string {
@@ -105,6 +107,7 @@ function idOf({ key }: DueItem): string {
 function laneOf(sequence: readonly DueTask[]): Lane {
   if (sequence.some(({ kind }) => kind === 'express')) return 'flushes';
   if (sequence.some(({ kind }) => kind === 'expiry')) return 'expiry';
+  if (sequence.some(({ kind }) => kind === 'drafts')) return 'drafts';
   return sequence.some(({ kind }) => kind === 'segments') ? 'segments' : 'cleanup';
 }
 
@@ -134,7 +137,12 @@ class DueRun {
   async run(): Promise<WorkReport> {
     if (!this.#signal.aborted) await this.#list(true);
     while (this.#left.size > 0 && !this.#signal.aborted) {
-      const lanes = LANE_NAMES.map((lane) => this.#runLane(lane));
+      const lanes = [
+        this.#runLane('flushes'),
+        this.#runLane('segments').then(() => this.#runLane('drafts')),
+        this.#runLane('cleanup'),
+        this.#runLane('expiry'),
+      ];
       // A function must not return while a lane is still running.
       await Promise.allSettled(lanes);
       await Promise.all(lanes);
@@ -148,7 +156,7 @@ class DueRun {
       const own = [...Map.groupBy(this.#left.values(), sequenceOf)].filter(
         ([name, sequence]) => !this.#taken.has(name) && laneOf(sequence) === lane,
       );
-      if (own.length === 0) return;
+      if (own.length === 0 || (lane === 'drafts' && this.#hasSegmentTasks())) return;
       for (const [name] of own) this.#taken.add(name);
       const shared = own.values();
       const work = async () => {
@@ -160,6 +168,10 @@ class DueRun {
       await this.#list(own.some(([, tasks]) => tasks.some(({ kind }) => kind === 'tombstone')));
       for (const [name] of own) this.#taken.delete(name);
     }
+  }
+
+  #hasSegmentTasks(): boolean {
+    return this.#left.values().some(({ kind }) => kind === 'segments');
   }
 
   /** Returns false if time ran out. */
@@ -239,10 +251,8 @@ class DueRun {
       return;
     }
     if (kind === 'expiry') return await this.#expire(item, batch);
-    if (kind === 'consumers') {
-      await this.#evictConsumers(item);
-      return;
-    }
+    if (kind === 'consumers') return await this.#evictConsumers(item);
+    if (kind === 'drafts') return await this.#draft(item);
     const stream = await context.streams.loadById(streamId);
     if (stream !== undefined) {
       const { againMs, workVersion } = await WORK[kind](context, stream);
@@ -260,6 +270,13 @@ class DueRun {
     this.#trimmed.add(item.streamId);
   }
 
+  /** Takes one step, so that other streams and packing get their turns. The task stays while more is left. */
+  async #draft(item: DueItem): Promise<void> {
+    const stream = await this.#context.streams.loadById(item.streamId);
+    const hasMore = stream !== undefined && (await draftSegment(this.#context, stream));
+    if (!hasMore) await deleteDue(this.#context.table, item);
+  }
+
   /** A concurrent write beyond the limit rewrites this task (PROTOCOL R16). */
   async #evictConsumers(item: DueItem): Promise<void> {
     const stream = await this.#context.streams.loadById(item.streamId);
@@ -269,7 +286,8 @@ class DueRun {
 
   #report(): WorkReport {
     const nowMs = this.#context.clock.nowMs();
-    const [oldest] = this.#left.values();
+    // Late drafts only make reads slower.
+    const oldest = this.#left.values().find(({ kind }) => kind !== 'drafts');
     const oldestMs = Math.min(nowMs, oldest?.dueMs ?? nowMs, ...this.#failed.values());
     return {
       done: this.#done,

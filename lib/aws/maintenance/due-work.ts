@@ -29,6 +29,8 @@ const KINDS = {
   d: 'removal',
   /** Apply `delete_after`. */
   e: 'expiry',
+  /** Copy chunks of the active segment into drafts. */
+  r: 'drafts',
   /** Seal, drop and pack segments. */
   s: 'segments',
   /** Remove a half-created or half-deleted super stream. The id is the super stream's. */
@@ -98,10 +100,22 @@ function dueItem(context: DueContext, work: DueWork): Item {
 }
 
 export async function scheduleRemoval(context: DueContext, id: StreamId): Promise<void> {
+  await putDue(context, removalAfter(id, context.clock.nowMs()));
+}
+
+/** Whether a removal is waiting that was scheduled in about the last three hours. */
+export async function hasRemovalDue({ table, clock }: DueContext, id: StreamId): Promise<boolean> {
+  const keys = [0, 1, 2, 3].map((hours) =>
+    dueKey(removalAfter(id, clock.nowMs() - hours * GRACE_MS)),
+  );
+  const items = await Promise.all(keys.map((key) => table.get(key)));
+  return items.some((item) => item !== undefined);
+}
+
+function removalAfter(id: StreamId, nowMs: number): DueWork {
   // Each stream has its own point in the hour, or all removals would be due together.
   const phaseMs = Number.parseInt(id.slice(-9, -1), 16) % GRACE_MS;
-  const dueMs = laterMs(context.clock.nowMs() - phaseMs) + phaseMs;
-  await putDue(context, { kind: 'removal', streamId: id, dueMs });
+  return { kind: 'removal', streamId: id, dueMs: laterMs(nowMs - phaseMs) + phaseMs };
 }
 
 /** Slightly delayed, to avoid contending with the writer, which seals and drops inline. */

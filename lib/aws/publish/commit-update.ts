@@ -68,8 +68,8 @@ export interface Draft {
 }
 
 function commitUpdate(write: PlannedCommit): UpdateRequest {
-  const { stream, plan, ulid, isExpress = false } = write;
-  const draft = appendRef({ ...refOf(plan, ulid), isExpress }, write);
+  const { stream, plan, ulid, isExpress = false, keyTag } = write;
+  const draft = appendRef({ ...refOf(plan, ulid), isExpress, keyTag }, write);
   if (plan.opensSegment) openSegment(draft, write);
   else requireCapacity(draft, write);
   if (plan.needsNext) require(draft, '#n[0] = :next', { ':next': numberValue(stream.tail.next) });

@@ -13,4 +13,5 @@ export interface PlannedCommit {
   readonly plan: CommitPlan;
   readonly ulid: Ulid;
   readonly isExpress?: boolean;
+  readonly keyTag?: number | undefined;
 }

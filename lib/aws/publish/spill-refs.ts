@@ -5,6 +5,7 @@
  */
 import type { TailRef } from '../../format/tail-ref.ts';
 import type { AwsContext } from '../aws-context.ts';
+import { scheduleDraftAfterSpill } from '../segments/draft-schedule.ts';
 import { hexValue, numberValue } from '../shared/attribute.ts';
 import type { UpdateRequest } from '../shared/table.ts';
 import { tailKey } from '../shared/table-key.ts';
@@ -52,9 +53,10 @@ export async function spillWhile(
 }
 
 async function spillOnce(
-  { table, streams }: AwsContext,
+  context: AwsContext,
   stream: CachedStream,
 ): Promise<CachedStream | undefined> {
+  const { table, streams } = context;
   const { name, tail } = stream;
   const count = spilledCount(tail);
   const put = await table.put(
@@ -71,6 +73,7 @@ async function spillOnce(
   if (spilled.length > tail.refs.length) return await streams.load(name);
 
   const cut = await table.update(removal(stream, spilled), 'versioned');
+  if (cut.kind === 'done') await scheduleDraftAfterSpill(context, stream, spilled);
   return cut.item === undefined && cut.kind === 'conflict'
     ? await streams.adopt(name, undefined)
     : await streams.adopt(name, cut.item);

@@ -7,7 +7,7 @@ import { REFS_PER_INDEX_ITEM } from '../publish/spill-refs.ts';
 import type { PlacedPiece, SealedSegment } from '../segments/segment-item.ts';
 import { sealedFrom, segmentHolding } from '../segments/stream-segments.ts';
 import { type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
-import { indexRefs, refsBefore } from '../streams/stream-index.ts';
+import { indexRefs, refsBefore, refsOfRange } from '../streams/stream-index.ts';
 import type { Tail } from '../streams/tail-item.ts';
 
 export type Source =
@@ -22,18 +22,49 @@ interface PieceSource {
 
 /** Segment items prefetched for sequential readers, at one read unit per 30. */
 const SEGMENTS_AHEAD = 50;
+const LOOSE_MESSAGES_MAX = 16_384;
 
 export async function findSource(
   context: AwsContext,
   tail: Tail,
   range: RefRange,
 ): Promise<Source | undefined> {
-  const packed = await findPiece(context, tail, range.from);
-  if (packed !== undefined) return packed;
+  return (await findPiece(context, tail, range.from)) ?? (await findUnpacked(context, tail, range));
+}
+
+/** For an offset at which {@link findPiece} found nothing. */
+export async function findUnpacked(
+  context: AwsContext,
+  tail: Tail,
+  range: RefRange,
+): Promise<Source | undefined> {
   const refs = await findRefs(context, tail, range);
   if (refs.length > 0) return { kind: 'refs', refs };
   // Concurrent packing may have removed the index items.
   return range.from < tail.next ? await packedPiece(context, tail, range.from) : undefined;
+}
+
+/**
+ * The indexed refs of the active segment, for a read by key. Each such read passes all refs after the last draft, so a
+ * process queries only the new ones. They stay valid, because a chunk outlives its segment's end by over an hour.
+ */
+export async function findLoose(
+  { table, looseRefs }: AwsContext,
+  { streamId, base, segment }: Tail,
+  { from, end }: Pick<RefRange, 'from' | 'end'>,
+): Promise<Source | undefined> {
+  if (from >= base || from < (segment?.first ?? 0)) return undefined;
+  const cached = looseRefs.get(streamId) ?? [];
+  const known = (cached[0]?.base ?? 0) <= from ? cached.filter((ref) => ref.end > from) : [];
+  const unknown = {
+    from: known.at(-1)?.end ?? from,
+    end: Math.min(base, end, from + LOOSE_MESSAGES_MAX),
+  };
+  const added = unknown.from < unknown.end ? refsOfRange(table, streamId, unknown) : [];
+  const refs = known.concat(await Array.fromAsync(added));
+  if (refs.length === 0) return undefined;
+  looseRefs.set(streamId, refs, { size: refs.length });
+  return { kind: 'refs', refs: refs.filter((ref) => ref.base < end) };
 }
 
 /** Undefined if the offset is not packed, or if cached refs make it cheaper to read chunk objects. */

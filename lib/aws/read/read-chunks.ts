@@ -8,6 +8,7 @@ import { offset } from '../../core/log/ids.ts';
 import { chunkObjectName, segmentObjectName } from '../../format/object-key.ts';
 import { type BlockFilter, createBlockFilter } from '../../format/segments/block-filter.ts';
 import type { OffsetRange } from '../../format/segments/segment-damage.ts';
+import { tagOfKey } from '../../format/tail-ref.ts';
 import type { Ulid } from '../../format/ulid.ts';
 import { ChunkPage } from '../../ports/chunk-page.ts';
 import type {
@@ -29,7 +30,8 @@ import type { PlacedPiece } from '../segments/segment-item.ts';
 import { isNewObject, notYetReadable } from '../shared/objects.ts';
 import type { PlacedRef } from '../streams/placed-refs.ts';
 import type { Tail } from '../streams/tail-item.ts';
-import { findPiece, findSource } from './find-source.ts';
+import { addDraft, draftsFrom, requestMissingDraft } from './draft-reader.ts';
+import { findLoose, findPiece, findUnpacked, type Source } from './find-source.ts';
 import { loadSkipped } from './skipped-ranges.ts';
 
 /** Each skipped piece costs one request for its index. */
@@ -149,18 +151,35 @@ async function fillPage(
   tail: Tail,
   page: ChunkPage<BlockFilter>,
 ): Promise<Missing | undefined> {
-  const { isOneRound } = page.range;
   while (!page.isFull()) {
-    const rest = { ...page.rest(), ...(isOneRound && { refsMax: ROUND_OBJECTS }) };
-    const source = await findSource(context, tail, rest);
+    const source =
+      (await findPiece(context, tail, page.next)) ?? (await draftOrChunks(context, tail, page));
+    if (source === 'added') continue;
     if (source === undefined) return undefined;
     const missing =
       source.kind === 'piece'
         ? await addPiece(context, page, source.piece)
         : await addObjects(context, page, source.refs);
-    if (missing !== undefined || (isOneRound && source.kind === 'refs')) return missing;
+    if (missing !== undefined || (page.range.isOneRound && source.kind === 'refs')) return missing;
   }
   return undefined;
+}
+
+/** Adds from a draft if one has the page's next offset, and otherwise finds the chunks before the next draft. */
+async function draftOrChunks(
+  context: AwsContext,
+  tail: Tail,
+  page: ChunkPage<BlockFilter>,
+): Promise<Source | 'added' | undefined> {
+  const rest = { ...page.rest(), ...(page.range.isOneRound && { refsMax: ROUND_OBJECTS }) };
+  const [draft, ...later] = await draftsFrom(context, tail, rest.from);
+  if (draft !== undefined && draft.base > rest.from) rest.end = Math.min(rest.end, draft.base);
+  else if (draft && (await addDraft(context, page, [draft, ...later]))) return 'added';
+  const isLongByKey = page.filter?.key !== undefined && page.range.expectedBytes !== undefined;
+  const loose = isLongByKey ? await findLoose(context, tail, rest) : undefined;
+  const source = loose ?? (await findUnpacked(context, tail, rest));
+  if (source?.kind === 'refs') await requestMissingDraft(context, tail, source.refs);
+  return source;
 }
 
 async function addObjects(
@@ -169,16 +188,21 @@ async function addObjects(
   refs: readonly PlacedRef[],
 ): Promise<Missing | undefined> {
   const { streamId } = page.range;
-  for await (const [ref, chunks] of context.chunks.loadAll(streamId, refs)) {
+  const tag = page.filter?.key && tagOfKey(page.filter.key);
+  const wanted = refs.filter(({ keyTag = tag }) => tag === undefined || keyTag === tag);
+  for await (const [ref, chunks] of context.chunks.loadAll(streamId, wanted)) {
     if (chunks === undefined) {
+      // It is reported as the start of the next page.
+      page.skipTo(ref.base);
       context.refCache.evict(streamId);
       const { ulid, base, end, bundle } = ref;
       const name = bundle ? bundleName(streamId, bundle) : chunkObjectName({ streamId, ulid });
       return { name, ulid, base, end };
     }
     for (const chunk of chunks) page.add(chunk);
-    if (page.isFull()) break;
+    if (page.isFull()) return undefined;
   }
+  page.skipTo(refs.at(-1)?.end ?? 0);
   return undefined;
 }
 

@@ -3,6 +3,7 @@
  * chunks. Order matters. Advance the horizon, so that no old object can become visible; read the
  * tail, the index and the segments, the direction in which refs move; then delete.
  */
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import {
   chunkObjectName,
@@ -25,6 +26,7 @@ import { type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
 import { indexRefs } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
+import { isNeeded, loadDrafts } from './draft-list.ts';
 import { sealedFrom } from './stream-segments.ts';
 
 /** A shorter stream has at most a page of chunks, and needs no listing position. */
@@ -76,7 +78,8 @@ export async function collectObjects(
   const pieces = await deleteOthers(objects, {
     prefix: segmentPrefix(streamId),
     upTo: horizon,
-    referred: livePieces,
+    // Drafts are added only here, because they do not count as covering retained offsets.
+    referred: new Map([...livePieces, ...(await referencedDrafts(context, now.tail, livePieces))]),
     ulidOf: (object) => parseSegmentObjectName(object)?.ulid,
     isSorted: false,
   });
@@ -179,6 +182,18 @@ export async function referencedPieces(table: Table, streamId: StreamId): Promis
     for (const piece of pieces) referred.set(formatUlid(piece.ulid), piece);
   }
   return referred;
+}
+
+async function referencedDrafts(
+  { table, layout }: AwsContext,
+  { streamId, first }: Tail,
+  pieces: References,
+): Promise<References> {
+  if (!(await layout.writable(LAYOUT_OF.drafts))) return new Map();
+  const packedEnd = pieces.values().reduce((highest, { end }) => Math.max(highest, end), 0);
+  const { drafts } = await loadDrafts(table, streamId);
+  const needed = drafts.filter((draft) => isNeeded(draft, { first, packedEnd }));
+  return new Map(needed.map((draft) => [formatUlid(draft.ulid), draft]));
 }
 
 interface Candidates {

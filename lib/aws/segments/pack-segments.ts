@@ -10,6 +10,7 @@ import type { Ulid } from '../../format/ulid.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
 import { bytesValue, numberOf, numberValue } from '../shared/attribute.ts';
+import type { Item } from '../shared/table.ts';
 import { controlKey } from '../shared/table-key.ts';
 import { loadAnchor } from '../shared/transaction-visibility.ts';
 import { GRACE_MS } from '../streams/horizon.ts';
@@ -70,7 +71,7 @@ interface Scanned {
 async function scanSegments(context: AwsContext, stream: CachedStream): Promise<Scanned> {
   const { streamId, first } = stream.tail;
   const control = await loadAnchor(context, controlKey(streamId));
-  const recordedEnd = control?.['pe'] === undefined ? 0 : numberOf(control, 'pe');
+  const recordedEnd = recordedPackedEnd(control);
   let [packedTo, unpacked, isWanted]: [number, number | undefined, boolean] = [
     recordedEnd,
     undefined,
@@ -90,6 +91,10 @@ async function scanSegments(context: AwsContext, stream: CachedStream): Promise<
   }
   const sealedEnd = control === undefined ? 0 : numberOf(control, 'se');
   return { from: isWanted ? unpacked : undefined, packedTo, sealedEnd };
+}
+
+export function recordedPackedEnd(control: Item | undefined): number {
+  return control?.['pe'] === undefined ? 0 : numberOf(control, 'pe');
 }
 
 /** Packing is pointless if the segment expires before its chunks could be deleted. */

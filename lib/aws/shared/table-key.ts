@@ -39,6 +39,10 @@ export function controlKey(id: StreamId): ItemKey {
 }
 
 /** Exists once a stream has used express storage. */
+export function draftListKey(id: StreamId): ItemKey {
+  return { k: controlKey(id).k, s: 'd' };
+}
+
 export function expressCursorKey(id: StreamId): ItemKey {
   return { k: controlKey(id).k, s: 'x' };
 }

@@ -11,7 +11,11 @@ import {
 } from './block-summary.ts';
 
 /** False only when no message in the block can match. */
-export type BlockFilter = (summary: BlockSummary) => boolean;
+export interface BlockFilter {
+  (summary: BlockSummary): boolean;
+  /** Set if only messages with this key can match. */
+  readonly key?: Uint8Array | undefined;
+}
 
 /** About 0.1 m, to absorb rounding errors. */
 const MARGIN_DEGREES = 1e-6;
@@ -24,12 +28,13 @@ export function createBlockFilter(filter: MessageFilter): BlockFilter {
   const parts = filter.parts.map(partFilter);
   const isAny = filter.match === 'any' && parts.length > 0;
   const key = filter.key === undefined ? undefined : new TextEncoder().encode(filter.key);
-  return (summary) => {
+  const mayMatch: BlockFilter = (summary) => {
     if (key !== undefined && !mayContainKey(summary, key)) return false;
     if (filter.matchUnfiltered && summary.hasUnfiltered) return true;
     const holds = (part: BlockFilter) => part(summary);
     return isAny ? parts.some(holds) : parts.every(holds);
   };
+  return Object.assign(mayMatch, { key });
 }
 
 function partFilter(part: FilterPart): BlockFilter {

@@ -9,7 +9,7 @@ import { BlockBuilder } from './block-builder.ts';
 import type { SegmentChunk } from './segment-block.ts';
 import { encodeSegmentIndex, SEGMENT_MAGIC, type SegmentBlock } from './segment-index.ts';
 
-/** The target block size. Reading one message decodes its whole block. */
+/** The default target for a block's size. Reading one message decodes its whole block. */
 const BLOCK_RECORD_BYTES = 1024 * 1024;
 /** Lets four chunks just above 256 KiB share a block. Only a single-chunk block may exceed it. */
 const BLOCK_RECORD_BYTES_MAX = 1.25 * BLOCK_RECORD_BYTES;
@@ -20,13 +20,15 @@ const NOTHING = new Uint8Array(0);
 
 export class SegmentBuilder {
   readonly #first: number;
+  readonly #blockBytes: number;
   readonly #pending: BlockBuilder;
   readonly #blocks: SegmentBlock[] = [];
   #timeMs = 0;
   #encodedBytes = 0;
 
   /** `first` is the offset of the first message. */
-  constructor(first: number) {
+  constructor(first: number, blockBytes: number = BLOCK_RECORD_BYTES) {
+    this.#blockBytes = blockBytes;
     this.#first = first;
     this.#pending = new BlockBuilder(first);
   }
@@ -52,7 +54,7 @@ export class SegmentBuilder {
     this.#timeMs = timeMs;
     const before = this.#hasCapacityFor(records.length) ? NOTHING : this.#closeBlock();
     this.#pending.add(chunk);
-    const isComplete = this.#pending.filling.recordBytes >= BLOCK_RECORD_BYTES;
+    const isComplete = this.#pending.filling.recordBytes >= this.#blockBytes;
     return isComplete ? joined(before, this.#closeBlock()) : before;
   }
 

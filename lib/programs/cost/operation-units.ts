@@ -51,13 +51,19 @@ export const OPERATION_UNITS = {
   /** A maintenance check of a stream's segments that finds no work. */
   keepSegments: units({ writeUnits: 2, readUnits: 9 }),
   /** Excludes the maintenance check and the pieces. */
-  packSegment: units({ writeUnits: 4, readUnits: 2 }),
+  packSegment: units({ writeUnits: 4, readUnits: 3 }),
   /** Add a GET per chunk and a read unit per 144 publishes. */
   packPiece: units({ puts: 1, writeUnits: 5, readUnits: 1 }),
+  /** Written by the spill that passes a multiple of 128 messages. */
+  draftTask: units({ writeUnits: 1 }),
+  /** A task that finds too few objects for a draft. At most one a minute for each stream. */
+  draftCheck: units({ writeUnits: 1, readUnits: 4 }),
+  /** One draft that takes in an earlier one, as it does on average. Add a GET per chunk, which the packer then saves. */
+  draftStep: units({ puts: 1, gets: 2, writeUnits: 3, readUnits: 5 }),
   /** Drops an expired segment: updates the tail and schedules the removal. */
   dropSegment: units({ writeUnits: 3, readUnits: 2 }),
   /** At most hourly per stream. Excludes the deleted items. */
-  removalPass: units({ writeUnits: 4, readUnits: 12 }),
+  removalPass: units({ writeUnits: 4, readUnits: 13 }),
   /** One removal pass in four verifies a random block. */
   auditSample: units({ gets: 2, readUnits: 1 }),
   /** Stores a new publisher's name. */
@@ -73,7 +79,7 @@ export const OPERATION_UNITS = {
   /** Per uncached chunk, in addition to the poll. */
   newChunk: units({ gets: 1 }),
   /** Worst case for a page that starts in the index. Add a GET per chunk. */
-  historyPage: units({ readUnits: 3 }),
+  historyPage: units({ readUnits: 4 }),
   /** Worst case for a process's first 1 MiB page of a packed segment. */
   packedPage: units({ gets: 2, readUnits: 2 }),
   nextPackedPage: units({ gets: 1 }),

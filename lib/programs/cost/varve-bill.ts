@@ -3,7 +3,13 @@
 import { AUTO_BYTES_MAX, BUSY_COMMITS } from '../../aws/express/auto-express.ts';
 import { BUNDLES_PER_BATCH, QUERIED_ITEMS_MIN } from '../../aws/express/bundle.ts';
 import { EXPRESS_BYTES_MAX } from '../../aws/express/put-express.ts';
-import { PACKING_LIMITS, REFS_PER_OBJECT_MAX } from '../../aws/segments/pack-segment.ts';
+import { REFS_PER_OBJECT_MAX } from '../../aws/segments/build-piece.ts';
+import {
+  DRAFT_OBJECTS_MIN,
+  MESSAGES_PER_TASK,
+  REF_BYTES_MAX,
+} from '../../aws/segments/draft-schedule.ts';
+import { PACKING_LIMITS } from '../../aws/segments/pack-segment.ts';
 import { allowsAutoExpress } from '../../core/log/auto-express-setting.ts';
 import { SEGMENT_BYTES_DEFAULT } from '../../core/log/limits.ts';
 import { type Bill, type BillLine, billOf, line } from './bill.ts';
@@ -141,6 +147,7 @@ export function monthlyUnits(workload: Workload, volume: Volume): Units {
     [removeIndexItem, indexItems(volume) + segments],
     [removeSegment, segments],
     [maintenanceUnits(workload, volume), segments],
+    [draftUnits(workload, volume), 1],
     [
       workload.queue ? OPERATION_UNITS.queuePoll : OPERATION_UNITS.tailRead,
       polls + waitingSeconds(workload, volume) * WAITING_READS_PER_SECOND,
@@ -267,6 +274,24 @@ function maintenanceUnits(workload: Workload, volume: Volume): Units {
     [dropSegment, 1],
     [removalPass, passes * (1 + packs)],
     [auditSample, (passes * (1 + packs)) / 4],
+  ]);
+}
+
+function draftUnits(workload: Workload, volume: Volume): Units {
+  const { queue, streams, batch, messageBytes } = workload;
+  const { publishes } = volume;
+  const objects = objectsOf(workload, publishes);
+  const isSmall = batch * messageBytes <= REF_BYTES_MAX;
+  if (queue || !isPacked(workload) || !isSmall) return sumUnits([]);
+  const tasks = Math.min((publishes * batch) / MESSAGES_PER_TASK, publishes / PUBLISHES_PER_SPILL);
+  const checks = Math.min(tasks, (streams * SECONDS_PER_MONTH) / 60);
+  const runs = Math.min(checks, objects / DRAFT_OBJECTS_MIN);
+  const steps = Math.max(runs, objects / PACKING_LIMITS.pieceObjectsMax);
+  return sumUnits([
+    [OPERATION_UNITS.draftTask, tasks],
+    [OPERATION_UNITS.draftCheck, checks - runs],
+    [OPERATION_UNITS.draftStep, steps],
+    [OPERATION_UNITS.removalPass, Math.min(steps, streams * HOURS_PER_MONTH)],
   ]);
 }
 

@@ -1,6 +1,7 @@
 /** The requests and capacity units of express storage. */
 
 import { expect, test } from 'vitest';
+import { MESSAGES_PER_TASK } from '../../../lib/aws/segments/draft-schedule.ts';
 import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
@@ -42,12 +43,17 @@ test.each([
     const sum = (name) => costs.reduce((total, cost) => total + cost[name], 0);
     const { put, get } = store.objects.calls;
     const units = OPERATION_UNITS;
+    const draftTasks = Math.floor(count / MESSAGES_PER_TASK);
     const { readUnits, ...exact } = sumUnits([
       [{ ...units.publish, puts: 0 }, count],
       [units.expressChunk, count],
       [units.expressBundle, bundles],
       [units.spill, bundles],
       [units.expressFlush, 1],
+      [units.draftTask, draftTasks],
+      [units.draftCheck, draftTasks],
+      // The check also reads how far the stream is flushed.
+      [units.tailRead, draftTasks],
       [units.maintenancePass, 1],
       // The second pass does not read the tombstones.
       [{ ...units.maintenancePass, readUnits: units.maintenancePass.readUnits - 1 }, 1],

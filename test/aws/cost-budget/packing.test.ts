@@ -1,16 +1,31 @@
 /** The cost of packing segments, removing their index items and reading packed data. */
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
+import { MESSAGES_PER_TASK } from '../../../lib/aws/segments/draft-schedule.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
-import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
+import {
+  OPERATION_UNITS,
+  PUBLISHES_PER_SPILL,
+  sumUnits,
+  type Units,
+} from '../../../lib/programs/cost/operation-units.ts';
 import { readPage } from '../../../lib/services/read/read-page.ts';
 import { at, batchOf } from '../../support/batches.ts';
-import { type CountedStore, openStream, publishEach, STREAM, STREAM_ID } from './counted-store.ts';
+import {
+  type CountedStore,
+  openStream,
+  publishEach,
+  publishTimes,
+  STREAM,
+  STREAM_ID,
+} from './counted-store.ts';
 
 const { keepSegments, packSegment, packPiece, newChunk, nextPackedPage, packedPage } =
   OPERATION_UNITS;
 const {
   auditSample,
+  draftCheck,
+  draftStep,
   dropSegment,
   keepChangedLimit,
   removalPass,
@@ -20,6 +35,7 @@ const {
   tailRead,
 } = OPERATION_UNITS;
 const [FIVE_SECONDS_MS, HOUR_MS] = [5_000, 3_600_000];
+const MINUTE_MS = 60_000;
 const MIB = 1024 * 1024;
 
 const run = (store: CountedStore) => store.maintenance.run(new AbortController().signal);
@@ -58,7 +74,7 @@ async function pack(store: CountedStore): Promise<CountedStore> {
 }
 
 describe('a segment', () => {
-  test.each([1, 16, 32, 145])('of %i publishes is packed by one PUT', async (publishes) => {
+  test.each([1, 16, 32, 100])('of %i publishes is packed by one PUT', async (publishes) => {
     const store = await openSegments({ publishes });
     await store.clock.advance(FIVE_SECONDS_MS);
     const items = Math.ceil(publishes / 16);
@@ -122,6 +138,40 @@ describe('a segment', () => {
     const { writeUnits } = await store.costOf(() => run(store));
     const removed = [removalPass, removeIndexItem, removeSegment];
     expect(writeUnits).toBe(sumUnits(removed.map((each) => [each, 1])).writeUnits);
+  });
+});
+
+describe('the active segment', () => {
+  async function publishAndDraft(store: CountedStore): Promise<Units> {
+    await publishTimes(store, MESSAGES_PER_TASK);
+    await store.clock.advance(MINUTE_MS);
+    return await store.costOf(() => run(store));
+  }
+
+  async function openActive(): Promise<CountedStore> {
+    const store = await openStream();
+    await publishTimes(store, PUBLISHES_PER_SPILL);
+    return store;
+  }
+
+  test('of few objects is only checked', async () => {
+    const store = await openStream();
+    const batch = batchOf(...Array(10).fill('x'));
+    await publishEach(store, Array(PUBLISHES_PER_SPILL + 1).fill({ batch }));
+    await store.clock.advance(MINUTE_MS);
+
+    expect(await store.costOf(() => run(store))).toEqual(
+      sumUnits([MAINTENANCE_PASSES, [draftCheck, 1]]),
+    );
+  });
+
+  test('is drafted by one PUT, which also takes in the draft before it', async () => {
+    const store = await openActive();
+    await publishAndDraft(store);
+
+    expect(await publishAndDraft(store)).toEqual(
+      sumUnits([MAINTENANCE_PASSES, [draftStep, 1], [newChunk, MESSAGES_PER_TASK]]),
+    );
   });
 });
 

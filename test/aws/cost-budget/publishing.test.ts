@@ -64,6 +64,7 @@ test('every 16th publish spills the tail: two units, so an eighth for each publi
     sumUnits([
       [publish, publishes],
       [spill, 10],
+      [OPERATION_UNITS.draftTask, 1],
     ]),
   );
 });

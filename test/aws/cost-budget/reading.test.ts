@@ -157,7 +157,8 @@ describe('a page of history', () => {
     }
     const { gets, readUnits } = sumUnits(costs.map((cost) => [cost, 1]));
     expect(gets).toBe(4);
-    expect(readUnits).toBe(40 * tailRead.readUnits + 1);
+    // The index item and the list of drafts.
+    expect(readUnits).toBe(40 * tailRead.readUnits + 2);
   });
 
   test('of many small chunks fetches each once', async () => {

@@ -4,6 +4,7 @@ import { COMMIT_MUTATIONS } from './commit-mutations.ts';
 import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
 import { CRASH_MUTATIONS } from './crash-mutations.ts';
 import { DELAY_MUTATIONS } from './delay-mutations.ts';
+import { DRAFT_MUTATIONS } from './draft-mutations.ts';
 import { DROP_MUTATIONS } from './drop-mutations.ts';
 import { EXPIRY_MUTATIONS } from './expiry-mutations.ts';
 import { EXPRESS_MUTATIONS } from './express-mutations.ts';
@@ -42,6 +43,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...SEGMENT_MUTATIONS,
   ...PACKING_MUTATIONS,
   ...REPLAY_MUTATIONS,
+  ...DRAFT_MUTATIONS,
   ...EXPIRY_MUTATIONS,
   ...PARTITION_CHANGE_MUTATIONS,
   ...RESTORE_MUTATIONS,

@@ -101,6 +101,11 @@ function checkLive(incarnation: Incarnation, tail: Tail): void {
   );
   demand(extra.length === 0, 'OBJECT_FOREVER', () => extra.join());
   const named = [...segments.values()].flatMap((segment) => segment.pieces.map(ulidText));
-  const extraPieces = [...pieces.keys()].filter((ulid) => !named.includes(ulid));
+  const drafted = (incarnation.drafts ?? [])
+    .filter(({ base }) => base >= Math.max(tail.first, sealedEnd))
+    .map(ulidText);
+  const extraPieces = [...pieces.keys()].filter(
+    (ulid) => !named.includes(ulid) && !drafted.includes(ulid),
+  );
   demand(extraPieces.length === 0, 'PIECE_FOREVER', () => extraPieces.join());
 }

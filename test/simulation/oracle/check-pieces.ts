@@ -27,6 +27,23 @@ export function checkPieces(incarnation: Incarnation, { first, pieces }: SealedS
   }
 }
 
+/** A listed draft may be missing. It has whole commits of one segment, and overlaps no other. */
+export function checkDrafts(incarnation: Incarnation): void {
+  const { drafts = [], log, pieces, rightPieces } = incarnation;
+  for (const [at, draft] of drafts.entries()) {
+    const name = formatUlid(draft.ulid);
+    const what = () => `${name} [${draft.base}, ${draft.end})`;
+    const commits = log.commits.filter(({ base, end }) => base < draft.end && end > draft.base);
+    const isWhole = commits[0]?.base === draft.base && commits.at(-1)?.end === draft.end;
+    const spansSegments = commits.slice(1).some(({ opensSegment }) => opensSegment);
+    const isApart = draft.base >= (drafts[at - 1]?.end ?? 0);
+    demand(isWhole && isApart && !spansSegments, 'DRAFT_WRONG', what);
+    if (!pieces.has(name) || rightPieces.has(name)) continue;
+    checkPiece(incarnation, draft, pieces.get(name));
+    rightPieces.add(name);
+  }
+}
+
 function checkPiece({ log }: Incarnation, piece: PlacedPiece, stored: StoredPiece): void {
   const { base, end } = piece;
   const what = () => `${formatUlid(piece.ulid)} [${base}, ${end})`;

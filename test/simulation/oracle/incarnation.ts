@@ -1,7 +1,7 @@
 /** One incarnation's current stored state, decoded, together with its true log. */
 
 import type { Side } from '../../../lib/aws/publish/publisher-side.ts';
-import type { SealedSegment } from '../../../lib/aws/segments/segment-item.ts';
+import type { PlacedPiece, SealedSegment } from '../../../lib/aws/segments/segment-item.ts';
 import type { IndexItem } from '../../../lib/aws/streams/stream-index.ts';
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import type { StreamId, StreamName } from '../../../lib/core/log/ids.ts';
@@ -33,6 +33,8 @@ export class Incarnation {
   packedEnd = 0;
   readonly index = new Map<number, IndexItem>();
   readonly segments = new Map<number, SealedSegment>();
+  /** Undefined without a list. */
+  drafts: readonly PlacedPiece[] | undefined;
   side: Side | undefined;
   revision: number | undefined;
   /** Every revision ever written. */
@@ -78,6 +80,7 @@ export class Incarnation {
       ...[...this.pieces.keys()].map((ulid) => `piece ${ulid}`),
       ...[...this.expressItems.keys()].map((ulid) => `express item ${ulid}`),
       ...this.bundles.keys(),
+      ...(this.drafts ? ['list of drafts'] : []),
       ...(this.hasExpressCursor ? ['express cursor'] : []),
       ...[...this.heldObjects].map((ulid) => `held messages ${ulid}`),
       ...[...this.names].map((name) => `publisher name ${name}`),

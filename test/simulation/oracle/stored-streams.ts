@@ -1,5 +1,6 @@
 /** Mirrors the table and the bucket by incarnation, and reports the tails and incarnations that each step changed. */
 
+import { decodeDrafts } from '../../../lib/aws/segments/draft-list.ts';
 import { decodeSegment } from '../../../lib/aws/segments/segment-item.ts';
 import { bytesOf, mapOf, numberOf } from '../../../lib/aws/shared/attribute.ts';
 import type { Item } from '../../../lib/aws/shared/table.ts';
@@ -38,6 +39,10 @@ const KINDS: { readonly [letter: string]: Apply } = {
   C(incarnation, sortKey, item) {
     if (sortKey === 'x') {
       incarnation.hasExpressCursor = item !== undefined;
+      return;
+    }
+    if (sortKey === 'd') {
+      incarnation.drafts = item && decodeDrafts(item, incarnation.streamId).drafts;
       return;
     }
     if (sortKey === 'r' || sortKey === 'k') {

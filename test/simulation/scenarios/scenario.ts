@@ -34,6 +34,8 @@ export interface Scenario<On = Stage> {
   readonly settings?: (stage: Stage) => StreamSettings;
   /** The table has layout 8 until a random time below this one, which each service reads from its own clock. */
   readonly upgradeMsEnd?: number;
+  /** Only such a scenario has the layout of drafts. */
+  readonly hasDrafts?: boolean;
   readonly autoExpress?: AutoExpress;
   /** The percentage of seeds in which all processes crash together in the middle of the run. */
   readonly endsEarly?: number;

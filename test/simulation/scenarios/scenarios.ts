@@ -23,6 +23,7 @@ import {
 import { acknowledge, changeConsumerLimit } from './consume.ts';
 import { CONSUMER_SCENARIOS } from './consumer-scenarios.ts';
 import { DELAY_SCENARIOS } from './delay-scenarios.ts';
+import { DRAFT_SCENARIOS } from './draft-scenarios.ts';
 import { EXPIRY_SCENARIO } from './expiry-scenario.ts';
 import { EXPRESS_SCENARIOS } from './express-scenarios.ts';
 import { GROUP_SCENARIOS } from './group-scenarios.ts';
@@ -196,6 +197,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   ...SEGMENT_SCENARIOS,
   REPLAY_SCENARIO,
+  ...DRAFT_SCENARIOS,
   EXPIRY_SCENARIO,
   PARTITION_CHANGE_SCENARIO,
   RESTORE_SCENARIO,

@@ -30,18 +30,20 @@ interface ServiceOptions {
   /** Layout 9 is writable from this time on. */
   readonly upgradeMs?: () => number;
   readonly autoExpress?: AutoExpress;
+  readonly hasDrafts?: boolean;
 }
 
 export function createService(
   process: Process,
   oracle: Oracle,
-  { upgradeMs = () => Number.NEGATIVE_INFINITY, autoExpress }: ServiceOptions = {},
+  { upgradeMs = () => Number.NEGATIVE_INFINITY, autoExpress, hasDrafts }: ServiceOptions = {},
 ): Service {
   const { table, objects, clock, random } = process;
   const layout = {
     ...UNSHARED_LAYOUT,
     writable: async (needed) =>
-      needed < LAYOUT_OF.idempotency || upgradeMs() < 0 || clock.nowMs() >= upgradeMs(),
+      (needed < LAYOUT_OF.drafts || hasDrafts === true) &&
+      (needed < LAYOUT_OF.idempotency || upgradeMs() < 0 || clock.nowMs() >= upgradeMs()),
   };
   const parts = { table, objects, clock, random, telemetry, layout, autoExpress };
   const store = createAwsStore({ ...parts, meter: createPrometheusMeter() });

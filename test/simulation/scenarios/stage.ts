@@ -10,10 +10,12 @@ export interface StageOptions extends ClusterOptions {
   readonly streams: readonly StreamName[];
   readonly upgradeMsEnd?: number;
   readonly autoExpress?: AutoExpress;
+  readonly hasDrafts?: boolean;
 }
 
 export class Stage extends Cluster<Service> {
   readonly oracle: Oracle;
+  readonly hasDrafts: boolean | undefined;
   readonly streams: readonly StreamName[];
 
   constructor(world: World, options: StageOptions) {
@@ -24,6 +26,7 @@ export class Stage extends Cluster<Service> {
       createService(process, oracle, {
         upgradeMs: () => upgradeMs,
         autoExpress: options.autoExpress,
+        hasDrafts: options.hasDrafts,
       }),
     );
     const { upgradeMsEnd } = options;
@@ -32,6 +35,7 @@ export class Stage extends Cluster<Service> {
       upgradeMs = this.nowMs() + (upgradeMsEnd * (1 + this.chance.below(100))) / 100;
     nowMs = () => this.nowMs();
     this.oracle = oracle;
+    this.hasDrafts = options.hasDrafts;
     this.streams = options.streams;
   }
 

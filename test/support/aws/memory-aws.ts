@@ -6,6 +6,7 @@ import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import type { Layout } from '../../../lib/ports/layout.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { createMemoryObjects, type MemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable, type MemoryTable } from '../../simulation/memory-table.ts';
@@ -28,6 +29,7 @@ export interface AwsLayers {
   readonly table?: (table: Table) => Table;
   readonly objects?: (objects: Objects) => Objects;
   readonly packing?: PackingLimits;
+  readonly layout?: Layout;
   readonly wakeDeliverer?: () => Promise<void>;
   readonly autoExpress?: AutoExpress;
   readonly throttledMs?: () => number;
@@ -53,6 +55,7 @@ function openOn(
     objects: layers.objects?.(parts.objects) ?? parts.objects,
     ...(layers.packing && { packing: layers.packing }),
     ...(layers.wakeDeliverer && { wakeDeliverer: layers.wakeDeliverer }),
+    layout: layers.layout,
     autoExpress: layers.autoExpress,
     throttledMs: layers.throttledMs,
     clock: parts.clock,

@@ -1,0 +1,283 @@
+/** Drafts and key tags (PROTOCOL R38, R39), with the real limits. */
+import { expect, test } from 'vitest';
+import { createAwsContext } from '../../../lib/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
+import { loadDrafts } from '../../../lib/aws/segments/draft-list.ts';
+import { draftListKey } from '../../../lib/aws/shared/table-key.ts';
+import { chunkPrefix, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
+import { tagOfKey } from '../../../lib/format/tail-ref.ts';
+import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createMemoryObjects } from '../../simulation/memory-objects.ts';
+import { createMemoryTable } from '../../simulation/memory-table.ts';
+import { createApi } from '../../support/api.ts';
+import { all, clientOf } from '../../support/client/client-api.ts';
+import { IS_FULL } from '../../support/full-run.ts';
+import { range } from '../../support/read/read-steps.ts';
+import { seededRandom } from '../../support/seeded-random.ts';
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+
+async function openStream(settings = {}, options = {}) {
+  const aws = { table: createMemoryTable(), objects: createMemoryObjects() };
+  const api = createApi({ store: 'aws', aws, ...options });
+  const stream = clientOf(api).stream('s');
+  const { stream_id: streamId } = await stream.declare(settings);
+  const sent = [];
+  /** On an instance with empty caches. */
+  const cold = () =>
+    clientOf(createApi({ store: 'aws', aws, startMs: api.clock.nowMs(), ...options })).stream('s');
+  const context = () =>
+    createAwsContext({
+      ...aws,
+      clock: api.clock,
+      random: createSystemRandom(),
+      meter: createPrometheusMeter(),
+      telemetry: api.http.telemetry,
+    });
+  return {
+    ...aws,
+    api,
+    stream,
+    streamId,
+    sent,
+    cold,
+    audit: () => createAwsAudit(context()),
+    async publish(count, keysOf = (at) => [`k${at % 50}`]) {
+      for (const at of range(0, count)) {
+        const messages = keysOf(at).map((key, index) => ({ key, text: `${sent.length + index}` }));
+        await stream.publish(messages);
+        sent.push(...messages);
+      }
+    },
+    async pass(ms) {
+      await api.clock.advance(ms);
+      await api.maintain();
+    },
+    async costOfRead(selection = {}) {
+      const before = aws.objects.calls.get;
+      const texts = (await all(cold().read(selection))).map((one) => one.text());
+      return { texts, gets: aws.objects.calls.get - before };
+    },
+    drafts: async () => (await loadDrafts(aws.table, streamId)).drafts,
+    /** Drafts and pieces. */
+    large: () => aws.objects.names().filter(parseSegmentObjectName),
+  };
+}
+
+const textsOf = (messages) => messages.map(({ text }) => text);
+
+test('T24: a replay of the active segment takes a tenth of the requests, and packing fetches no chunk again', async () => {
+  const rig = await openStream();
+  for (const _ of range(0, 4)) await rig.publish(256).then(() => rig.pass(MINUTE_MS));
+  const { texts, gets } = await rig.costOfRead();
+  expect(texts).toEqual(textsOf(rig.sent));
+  expect(gets).toBeLessThan(1_024 / 10);
+  expect(await all(rig.stream.segments())).toMatchObject([{ state: 'active', messages: 1_024 }]);
+
+  await rig.api.clock.advance(25 * HOUR_MS);
+  await rig.publish(1);
+  const before = rig.objects.calls.get;
+  await rig.pass(MINUTE_MS);
+  expect(rig.objects.calls.get - before).toBeLessThan(1_024 / 10);
+  for (const _ of range(0, 2)) await rig.pass(2 * HOUR_MS);
+  expect(rig.large()).toHaveLength(1);
+  expect((await rig.costOfRead()).texts).toEqual(textsOf(rig.sent));
+});
+
+test('T24: a read by key fetches only the single publishes of that key', async () => {
+  const rig = await openStream();
+  await rig.publish(100);
+  await rig.publish(1, () => ['other', 'k7']);
+
+  // The third is the publish with two keys.
+  expect(await rig.costOfRead({ key: 'k7' })).toEqual({ texts: ['7', '57', '101'], gets: 3 });
+});
+
+test('T24 U1: before the upgrade there are no drafts and no tags', async () => {
+  const layout = { writable: async (needed) => needed <= 10, state: async () => undefined };
+  const rig = await openStream({}, { layout });
+  await rig.publish(256);
+  await rig.pass(MINUTE_MS);
+
+  expect(rig.large()).toEqual([]);
+  expect((await rig.costOfRead({ key: 'k7' })).gets).toBe(256);
+});
+
+test.for([{ maxAge: '1h' }, { segmentMaxBytes: 10 }])(
+  'T24: %j gets no drafts',
+  async (settings) => {
+    const rig = await openStream(settings);
+    await rig.publish(160);
+    await rig.pass(MINUTE_MS);
+
+    expect(await rig.drafts()).toEqual([]);
+  },
+);
+
+async function corrupt({ objects }, name, share) {
+  const bytes = Uint8Array.from(await objects.get(name));
+  bytes[Math.floor(share * (bytes.length - 1))] ^= 0xff;
+  await objects.deleteMany([name]);
+  await objects.put(name, bytes);
+}
+
+const DAMAGE = {
+  'a missing draft': (rig) => rig.objects.deleteMany(rig.large()),
+  'a damaged block': (rig) => Promise.all(rig.large().map((name) => corrupt(rig, name, 0.1))),
+  'a damaged index': (rig) => Promise.all(rig.large().map((name) => corrupt(rig, name, 1))),
+  'a missing list': ({ table, streamId }) => table.delete({ key: draftListKey(streamId) }, 'hint'),
+  async 'a damaged list'({ table, streamId }) {
+    const item = await table.get(draftListKey(streamId));
+    if (item) await table.put({ item: { ...item, o: { L: [{ B: Uint8Array.of(1) }] } } }, 'hint');
+  },
+};
+
+test.for(Object.keys(DAMAGE))(
+  'T24: %s changes no result, and is built again without a publish',
+  async (name) => {
+    const rig = await openStream();
+    await rig.publish(512);
+    await rig.pass(10 * MINUTE_MS);
+    await DAMAGE[name](rig);
+
+    expect((await rig.costOfRead()).texts).toEqual(textsOf(rig.sent));
+    await rig.pass(MINUTE_MS);
+    const { texts, gets } = await rig.costOfRead();
+    expect(texts).toEqual(textsOf(rig.sent));
+    expect(gets).toBeLessThan(512 / 10);
+    expect(rig.api.errors).toEqual([]);
+  },
+);
+
+test('T24 O16: drafting continues after a lost chunk, which readers still meet as a gap', async () => {
+  const rig = await openStream();
+  for (const _ of range(0, 256)) await rig.publish(1).then(() => rig.api.clock.advance(1));
+  const chunks = rig.objects.names().filter((name) => name.startsWith(chunkPrefix(rig.streamId)));
+  await rig.objects.deleteMany([chunks[100]]);
+  await rig.pass(HOUR_MS);
+
+  expect((await rig.drafts()).map(({ base, end }) => [base, end])).toEqual([
+    [0, 100],
+    [101, 256],
+  ]);
+  const gaps = [];
+  const read = await all(rig.cold().read({ onGap: (gap) => gaps.push(gap) }));
+  expect(read).toHaveLength(255);
+  expect(gaps).toEqual([{ requested: 100, firstAvailable: 101, missing: 1, lost: true }]);
+});
+
+test('T24: a draft goes at the first collection after any of its messages is dropped', async () => {
+  const rig = await openStream();
+  await rig.publish(256);
+  await rig.pass(MINUTE_MS);
+  await rig.pass(3 * HOUR_MS);
+  expect(rig.large()).toHaveLength(1);
+  await rig.stream.trim(1);
+  await rig.pass(2 * HOUR_MS);
+
+  expect(rig.large()).toEqual([]);
+  expect((await rig.costOfRead()).texts).toEqual(textsOf(rig.sent.slice(1)));
+});
+
+test('T24: a replaced draft is collected, and is no orphan meanwhile', async () => {
+  const rig = await openStream();
+  await rig.publish(128);
+  await rig.pass(MINUTE_MS);
+  await rig.pass(6 * HOUR_MS);
+  await rig.publish(128);
+  await rig.pass(MINUTE_MS);
+  const found = [];
+  await rig
+    .audit()
+    .run({ found: (one) => found.push(one), progress() {} }, new AbortController().signal);
+
+  expect([rig.large().length, found]).toEqual([2, []]);
+  await rig.pass(2 * HOUR_MS);
+  expect(rig.large()).toHaveLength(1);
+});
+
+test('T24 FD9: a repair forgets the drafts', async () => {
+  const rig = await openStream();
+  await rig.publish(128);
+  await rig.pass(MINUTE_MS);
+  expect(await rig.drafts()).toHaveLength(1);
+  await Array.fromAsync(rig.audit().repair());
+
+  expect(await rig.drafts()).toEqual([]);
+});
+
+test('T24: packing goes before drafts', async () => {
+  const rig = await openStream();
+  await rig.publish(20);
+  await rig.api.clock.advance(25 * HOUR_MS);
+  await rig.publish(256);
+  const written = [];
+  rig.objects.watch(({ name, bytes }) => bytes && written.push(parseSegmentObjectName(name).first));
+  await rig.pass(MINUTE_MS);
+
+  expect(written).toEqual([0, 20]);
+});
+
+test('T24: express chunks are drafted from their bundles, once those are flushed', async () => {
+  const rig = await openStream({ storageClass: 'express' });
+  await rig.publish(1_280);
+  await rig.pass(1);
+  expect(await rig.drafts()).toEqual([]);
+  for (const _ of range(0, 3)) await rig.pass(MINUTE_MS);
+
+  expect(await rig.drafts()).toMatchObject([{ base: 0, end: 1_280 }]);
+});
+
+/** Two keys with one tag. */
+function collidingKeys(): string[] {
+  const byTag = new Map();
+  for (let number = 0; ; number++) {
+    const key = `c${number}`;
+    const tag = tagOfKey(Buffer.from(key));
+    if (byTag.has(tag)) return [byTag.get(tag), key];
+    byTag.set(tag, key);
+  }
+}
+
+test.for(range(1, IS_FULL ? 21 : 3))(
+  'T24: each read by key and each replay equals what was published, with seed %i',
+  async (seed) => {
+    const random = seededRandom(seed);
+    const pick = (choices) => choices[Math.floor(random() * choices.length)];
+    const keys = [...collidingKeys(), 'a', 'b', undefined];
+    const rig = await openStream({ storageClass: pick(['standard', 'express']) });
+    let first = 0;
+    const steps = [
+      () => rig.pass(pick([MINUTE_MS, 2 * HOUR_MS])),
+      () => rig.api.clock.advance(25 * HOUR_MS),
+      async () => {
+        first = Math.min(first + pick([1, 40]), rig.sent.length);
+        await rig.stream.trim(first);
+      },
+      async () => {
+        const listed = await rig.drafts();
+        const isDraft = (name) =>
+          listed.some(({ ulid }) => Buffer.compare(ulid, parseSegmentObjectName(name).ulid) === 0);
+        await pick(Object.values(DAMAGE))({ ...rig, large: () => rig.large().filter(isDraft) });
+      },
+    ];
+    let drafted = 0;
+    for (const _ of range(0, 12)) {
+      await rig.publish(pick([5, 70, 140]), () => range(0, pick([1, 1, 3])).map(() => pick(keys)));
+      await rig.pass(2 * MINUTE_MS);
+      drafted += (await rig.drafts()).length;
+      await pick(steps)();
+      const from = first + pick([0, Math.floor(random() * (rig.sent.length - first))]);
+      for (const key of [undefined, pick(keys)]) {
+        const expected = rig.sent.slice(from).filter((one) => key === undefined || one.key === key);
+        const read = await all(pick([rig.stream, rig.cold()]).read({ from, key }));
+        expect(read.map((one) => one.text())).toEqual(textsOf(expected));
+      }
+    }
+
+    expect(drafted).toBeGreaterThan(0);
+    expect(rig.api.errors).toEqual([]);
+  },
+);
