@@ -28,6 +28,7 @@ import { REPLAY_CPU_ROWS } from './replay-cpu-rows.ts';
 import { REPLAY_ROWS } from './replay-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
 import { SINGLE_ROWS } from './single-rows.ts';
+import { TODAY_ROWS } from './today-rows.ts';
 
 export const CONTENDER = 'simulated AWS';
 export const SIMULATED_SEED = 20_261_130;
@@ -125,6 +126,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...REBUILD_ROWS,
       ...REPLAY_ROWS,
       ...REPLAY_CPU_ROWS,
+      ...TODAY_ROWS,
     }),
   };
   // Their latencies cannot be scaled.
