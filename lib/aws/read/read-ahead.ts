@@ -32,6 +32,12 @@ interface Reach {
   readonly segmentBytes: number;
 }
 
+interface PieceAhead {
+  readonly piece: PlacedPiece;
+  /** Logical bytes of it that are within the reach. */
+  readonly bytesMax: number;
+}
+
 /** Shared by all reads of a process. */
 export class ReadAhead {
   readonly #segments: SegmentReader;
@@ -51,9 +57,10 @@ export class ReadAhead {
     const reach = reachOf(page, 1 / (this.#ends.size + 1));
     if (reach === undefined) return;
     const pieces = this.#piecesWithin(page, reach);
-    for (const piece of pieces) this.#segments.index(page.range.streamId, piece).catch(() => {});
+    for (const { piece } of pieces)
+      this.#segments.index(page.range.streamId, piece).catch(() => {});
     if (reach.blockBytes === 0) return;
-    this.#ends.set(page, pieces.at(-1)?.end ?? 0);
+    this.#ends.set(page, pieces.at(-1)?.piece.end ?? 0);
     this.#requestBlocks(page, pieces, reach.blockBytes).catch(() => {});
   }
 
@@ -62,29 +69,32 @@ export class ReadAhead {
   }
 
   /** Starts with the page's current piece. */
-  #piecesWithin({ range, next }: Page, reach: Reach): readonly PlacedPiece[] {
-    const pieces: PlacedPiece[] = [];
+  #piecesWithin({ range, next }: Page, reach: Reach): readonly PieceAhead[] {
+    const pieces: PieceAhead[] = [];
     let indexBytes = 0;
     for (const { piece, bytesBeforeMax } of cachedPieces(this.#packed, range.streamId, next)) {
       if (piece.base >= range.end || pieces.length > reach.pieces) break;
       if (indexBytes >= reach.indexBytes || bytesBeforeMax >= reach.segmentBytes) break;
-      pieces.push(piece);
+      pieces.push({ piece, bytesMax: reach.segmentBytes - bytesBeforeMax });
       indexBytes += piece.bytes - piece.indexStart;
     }
     return pieces;
   }
 
   /** In offset order, so that the nearest blocks get the budget whichever index arrives first. */
-  async #requestBlocks(
-    { range: { streamId, end }, next: from, filter }: Page,
-    pieces: readonly PlacedPiece[],
-    budget: number,
-  ): Promise<void> {
-    let bytesMax = budget;
-    for (const piece of pieces) {
+  async #requestBlocks(page: Page, pieces: readonly PieceAhead[], budget: number): Promise<void> {
+    const { range, next: from, filter } = page;
+    const { streamId, end } = range;
+    let budgetLeft = budget;
+    for (const { piece, bytesMax: reachedBytes } of pieces) {
+      const bytesMax = Math.min(budgetLeft, reachedBytes);
       const bytes = await this.#segments.prefetch(streamId, piece, { from, end, bytesMax, filter });
-      if (bytes === undefined || bytes >= bytesMax) return;
-      bytesMax -= bytes;
+      if (bytes === undefined) return;
+      budgetLeft -= bytes;
+      if (budgetLeft > 0) continue;
+      // Tiny blocks use up the budget long before they fill the page, which then reads ahead again.
+      if (this.#ends.has(page)) this.#ends.set(page, piece.end);
+      return;
     }
   }
 }
@@ -95,8 +105,9 @@ function reachOf(page: Page, share: number): Reach | undefined {
   const { bytesMax } = page.rest();
   if (page.filter === undefined) {
     // Only what the page is certain to read.
-    const bytes = Math.min(bytesMax, share * BLOCK_BYTES_AHEAD);
-    return { pieces: share * PIECES_AHEAD_MAX, indexBytes, blockBytes: bytes, segmentBytes: bytes };
+    const blockBytes = share * BLOCK_BYTES_AHEAD;
+    const segmentBytes = Math.min(bytesMax, blockBytes);
+    return { pieces: share * PIECES_AHEAD_MAX, indexBytes, blockBytes, segmentBytes };
   }
   const expectedBytes = expectedBytesOf(page);
   const isLong = expectedBytes > bytesMax;

@@ -87,13 +87,17 @@ test('a scan reads a bounded number of bytes ahead, and the next scan as many', 
   expect(blocks()).toBe(2 * BLOCKS_AHEAD);
 });
 
-test('a scan reads a bounded number of tiny blocks ahead', async () => {
+async function openTinyPieces(): Promise<MemoryAws> {
   const tiny = openMemoryAws({ packing: { pieceBytes: 1e9, pieceObjectsMax: 1 } });
   await createStream(tiny, { segment_max_bytes: PIECES * 100 });
   for (let n = 0; n <= PIECES; n++)
     await publish(tiny, append(taggedBatch('common', new Uint8Array(100))));
   await packAll(tiny);
-  const { round, gets, blocks } = openReader(tiny);
+  return tiny;
+}
+
+test('a scan reads a bounded number of tiny blocks ahead', async () => {
+  const { round, gets, blocks } = openReader(await openTinyPieces());
   await round(0);
   await gets.ended();
 
@@ -132,4 +136,16 @@ test('a plain page overlaps the requests for its own pieces, and makes no others
 
   expect(gets.calls).toHaveLength(2 * 5);
   expect(gets.peak).toBeGreaterThan(1);
+});
+
+test('a plain page requests all of its tiny blocks ahead, in a few rounds', async () => {
+  // The blocks of one round all arrive after the last of them was requested.
+  const rounds = new Set();
+  const { log, blocks } = openReader(await openTinyPieces(), (_name, bytes) => {
+    if (isBlock(bytes)) rounds.add(blocks());
+  });
+  const range = { streamId: STREAM_ID, from: at(0), end: at(PIECES), bytesMax: BYTES };
+
+  expect(await log.readChunks(range)).toHaveLength(PIECES);
+  expect(rounds.size).toBeLessThan(PIECES / 10);
 });

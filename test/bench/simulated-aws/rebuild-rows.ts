@@ -17,6 +17,7 @@ const SHAPES: { readonly [name: string]: HistoryShape } = {
     segmentMessages: DAY_AT_A_TENTH,
     ...NEW_PIECES,
   },
+  '300 daily pieces of 25 events': { count: 7_500, bytes: 256, segmentMessages: 25, ...OLD_PIECES },
 };
 
 /** Does not decode the events. Returns their number. */
@@ -47,6 +48,7 @@ async function measureRebuild(seed: number, shape: HistoryShape) {
   const smallQuota = await measure(fleet, { count, pushInvocations: 2 });
   const single = await measure(fleet, { count, pageBytes: 4 * 1024 * 1024 });
   return {
+    seconds: ahead.seconds,
     'events/s': count / ahead.seconds,
     'MB/s': ahead.sentBytes / 1e6 / ahead.seconds,
     instances: ahead.instances,
