@@ -1,12 +1,16 @@
 /** Reads of the active segment through the client, on new instances of the API function, while `maintain` runs on its schedule. */
 import { randomFillSync } from 'node:crypto';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { parseGroup } from '../../../lib/core/groups/parse-group.ts';
 import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
 import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
+import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { createApiFunction, runTicking } from './api-function.ts';
+import { handleWith, setFunction } from './push-rows.ts';
 import { createStage } from './stage.ts';
 import { OLD_PIECES, writeHistory } from './written-history.ts';
 
@@ -106,6 +110,22 @@ async function loadedCommands({ stage, random, command }, rate: number, count: n
   };
 }
 
+/** A new group catches up through its push target. */
+async function pushed({ stage, published }, { target = {}, settings = {} }) {
+  const owner = { stream: 's', group: 'g' };
+  const start = { position: { kind: 'first' } };
+  let handled = 0;
+  const startMs = stage.clock.elapsedMs();
+  handleWith(stage, ({ length }) => {
+    handled += length;
+  });
+  const declared = { principal: ANYONE, settings: parseGroup(settings).settings, start };
+  await declareGroup(stage.fastApi, owner, declared);
+  await setFunction(stage, owner, target);
+  while (handled < published()) await stage.sleep(10);
+  return (1_000 * handled) / (stage.clock.elapsedMs() - startMs);
+}
+
 /** Publishes for two hours, and then seals, packs and collects. The bill excludes the API's compute, and an idle stage's. */
 async function bill({ stage, publish, publishAt, published }) {
   const dollars = () => {
@@ -131,6 +151,16 @@ const MEASURES = {
   async '3,600 events at one a second'(log) {
     await log.stage.run(log.publishAt(1, 3_600));
     return { ...(await replay(log)), ...(await coldCommands(log)) };
+  },
+  async 'a push group on 3,600 events, with a default target'(log) {
+    await log.stage.run(log.publishAt(1, 3_600));
+    return { 'events/s': await log.stage.run(pushed(log, {})) };
+  },
+  async 'a push group on 3,600 events, with 100 calls of 100'(log) {
+    const target = { batch_size: 100, concurrency: 100 };
+    const settings = { max_in_flight: 10_000 };
+    await log.stage.run(log.publishAt(1, 3_600));
+    return { 'events/s': await log.stage.run(pushed(log, { target, settings })) };
   },
   async 'a nearly full segment, published 64 at a time'(log) {
     await log.stage.run(log.publishAt(100, 230_400, { size: 64 }));
