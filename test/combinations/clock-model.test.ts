@@ -42,7 +42,7 @@ class SteppedRun {
     this.#source = SOURCES[kind];
   }
 
-  async play({ consumer, ...settings }) {
+  async play({ consumer, refilters: _, ...settings }) {
     const isPushed = consumer === 'push';
     await this.#declare(settings);
     if (isPushed) await this.#setTarget();
