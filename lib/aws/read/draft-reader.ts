@@ -6,7 +6,7 @@ import { isSameUlid } from '../../format/ulid.ts';
 import type { ChunkPage } from '../../ports/chunk-page.ts';
 import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { isNeeded, loadDrafts, saveDrafts, withRedo } from '../segments/draft-list.ts';
+import { loadDrafts, saveDrafts, withRedo } from '../segments/draft-list.ts';
 import {
   areSmall,
   DRAFT_OBJECTS_MIN,
@@ -30,7 +30,7 @@ const OVERDUE_MS = 5 * 60_000;
 /** The drafts that end above the offset. A reader near the tail does not look for any. */
 export async function draftsFrom(
   context: AwsContext,
-  { streamId, first, base }: Tail,
+  { streamId, base }: Tail,
   from: number,
 ): Promise<readonly PlacedPiece[]> {
   const { table, layout, clock, draftLists } = context;
@@ -40,7 +40,7 @@ export async function draftsFrom(
     cached = { drafts: (await loadDrafts(table, streamId)).drafts, atMs: clock.elapsedMs() };
     draftLists.set(streamId, cached);
   }
-  return cached.drafts.filter((draft) => isNeeded(draft, { first, packedEnd: from }));
+  return cached.drafts.filter(({ end }) => end > from);
 }
 
 /** Adds from the first of the drafts. Returns false if that is missing or damaged. */

@@ -103,7 +103,7 @@ export function withRedo({ drafts, end, redo }: DraftState, broken: PlacedPiece)
   };
 }
 
-/** A draft is of no use once any of its messages is dropped, because it must not keep their bodies, or once it is packed. */
+/** A draft's object is deleted once any of its messages is dropped, because it must not keep their bodies, or once it is packed. */
 export function isNeeded(
   { base, end }: DraftRange,
   { first, packedEnd }: { readonly first: number; readonly packedEnd: number },

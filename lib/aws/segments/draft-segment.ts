@@ -15,7 +15,6 @@ import { buildPiece, countObjects, PIECE_MESSAGES_MAX, planRefs, sizeOf } from '
 import {
   type DraftRange,
   type DraftState,
-  isNeeded,
   loadDrafts,
   saveDrafts,
   withRedo,
@@ -39,15 +38,19 @@ export async function draftSegment(context: AwsContext, stream: CachedStream): P
   const start = Math.max(segment.first, first);
   const packedEnd = recordedPackedEnd(await context.table.get(controlKey(streamId)));
   const state: DraftState = {
-    drafts: list.drafts.filter((draft) => isNeeded(draft, { first, packedEnd })),
+    // A trimmed draft stays listed. Once it is collected, the next reader has its rest drafted again.
+    drafts: list.drafts.filter(({ end }) => end > Math.max(first, packedEnd)),
     end: list.end >= start ? list.end : await boundaryFrom(context, stream, start),
-    redo: list.redo.filter((range) => range.base >= start),
+    redo: list.redo.filter((range) => range.end > start),
   };
   if (state.drafts.length >= DRAFTS_MAX) return false;
-  const [redo, ...laterRedo] = state.redo;
+  const [oldest, ...laterRedo] = state.redo;
+  const redo =
+    oldest !== undefined && oldest.base < start
+      ? { ...oldest, base: await boundaryFrom(context, stream, start) }
+      : oldest;
   const refs = await readyRefs(context, stream, redo ?? { base: state.end, end: base });
-  const isWaiting = areSmall(refs) && countObjects(refs) < DRAFT_OBJECTS_MIN;
-  if (redo === undefined && isWaiting) return false;
+  if (redo === undefined && areSmall(refs) && !areEnough(refs)) return false;
 
   const step = await draftRefs(context, stream, { state, refs });
   const reached = step.reached ?? redo?.base ?? state.end;
@@ -59,6 +62,12 @@ export async function draftSegment(context: AwsContext, stream: CachedStream): P
   };
   await saveDrafts(context, list, after);
   return after.redo.length > 0 || after.end < base;
+}
+
+/** A few bundles of compressible messages can fill a step, and waiting would add none. */
+function areEnough(refs: readonly PlacedRef[]): boolean {
+  const bytes = refs.reduce((sum, ref) => sum + ref.bytes, 0);
+  return countObjects(refs) >= DRAFT_OBJECTS_MIN || bytes >= STEP_BYTES_MAX;
 }
 
 /** The first boundary of refs from the offset on. A trim can end inside a ref. */
@@ -82,7 +91,7 @@ async function readyRefs(
   const flushedEnd = await loadFlushedEnd(context.table, streamId);
   const unflushed = refs.findIndex(({ isExpress, end }) => isExpress && end > flushedEnd);
   if (unflushed < 0) return refs;
-  if (countObjects(refs) >= DRAFT_OBJECTS_MIN) await scheduleDraft(context, streamId, 'later');
+  if (areEnough(refs)) await scheduleDraft(context, streamId, 'later');
   return refs.slice(0, unflushed);
 }
 
@@ -93,21 +102,20 @@ interface Step extends DraftState {
 
 async function draftRefs(
   context: AwsContext,
-  { tail: { streamId, horizon, segment } }: CachedStream,
+  { tail: { streamId, horizon, segment, first } }: CachedStream,
   { state, refs }: { readonly state: DraftState; readonly refs: readonly PlacedRef[] },
 ): Promise<Step> {
   const base = refs[0]?.base;
   const end = refs.at(-1)?.end;
   if (base === undefined || end === undefined || !areSmall(refs)) return { ...state, reached: end };
-  const own = state.drafts.filter((draft) => draft.base >= (segment?.first ?? 0));
+  const own = state.drafts.filter(
+    (draft) => draft.base >= (segment?.first ?? 0) && draft.base >= first,
+  );
   const input = { drafts: absorbedBy({ base, end }, own), refs };
   const from = input.drafts[0]?.base ?? base;
   const built = await context.packingTurns.run(sizeOf(context, input), () =>
-    buildPiece(
-      context,
-      streamId, // A draft that ended inside the absorbed ones would make no progress.
-      { ...input, from, bytesMax: Number.POSITIVE_INFINITY },
-    ),
+    // A draft that ended inside the absorbed ones would make no progress.
+    buildPiece(context, streamId, { ...input, from, bytesMax: Number.POSITIVE_INFINITY }),
   );
   const broken = input.drafts.find((draft) => draft.base === built.failedAt);
   if (broken !== undefined) return withRedo(state, broken);

@@ -38,11 +38,11 @@ export function controlKey(id: StreamId): ItemKey {
   return { k: `C${id}`, s: 'c' };
 }
 
-/** Exists once a stream has used express storage. */
 export function draftListKey(id: StreamId): ItemKey {
   return { k: controlKey(id).k, s: 'd' };
 }
 
+/** Exists once a stream has used express storage. */
 export function expressCursorKey(id: StreamId): ItemKey {
   return { k: controlKey(id).k, s: 'x' };
 }

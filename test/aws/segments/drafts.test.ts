@@ -181,6 +181,35 @@ test('T24: a draft goes at the first collection after any of its messages is dro
   expect((await rig.costOfRead()).texts).toEqual(textsOf(rig.sent.slice(1)));
 });
 
+test('T24: a trimmed draft serves reads until it is collected, and its rest is then drafted again', async () => {
+  const rig = await openStream();
+  await rig.publish(512, () => ['a', 'b']);
+  await rig.pass(MINUTE_MS);
+  await rig.stream.trim(3);
+  await rig.publish(128);
+  await rig.pass(MINUTE_MS);
+  const retained = textsOf(rig.sent.slice(3));
+  expect(await rig.costOfRead()).toEqual({ texts: retained, gets: 4 });
+
+  await rig.pass(2 * HOUR_MS);
+  expect((await rig.costOfRead()).texts).toEqual(retained);
+  await rig.pass(MINUTE_MS);
+  expect((await rig.drafts()).map(({ base }) => base)).toEqual([4, 1_024]);
+  expect(await rig.costOfRead()).toEqual({ texts: retained, gets: 5 });
+});
+
+test('T24: a new draft does not take in a trimmed one', async () => {
+  const rig = await openStream();
+  await rig.publish(128);
+  await rig.pass(MINUTE_MS);
+  await rig.stream.trim(1);
+  await rig.publish(128);
+  await rig.pass(MINUTE_MS);
+  await rig.pass(2 * HOUR_MS);
+
+  expect(rig.large().map((name) => parseSegmentObjectName(name).first)).toEqual([128]);
+});
+
 test('T24: a replaced draft is collected, and is no orphan meanwhile', async () => {
   const rig = await openStream();
   await rig.publish(128);
@@ -228,6 +257,14 @@ test('T24: express chunks are drafted from their bundles, once those are flushed
   for (const _ of range(0, 3)) await rig.pass(MINUTE_MS);
 
   expect(await rig.drafts()).toMatchObject([{ base: 0, end: 1_280 }]);
+});
+
+test('T24: drafting goes on when a few bundles of compressible messages fill a step', async () => {
+  const rig = await openStream({ storageClass: 'express' });
+  for (const _ of range(0, 640)) await rig.stream.publish({ text: 'x'.repeat(16_000) });
+  for (const _ of range(0, 4)) await rig.pass(MINUTE_MS);
+
+  expect((await rig.drafts()).at(-1)?.end).toBeGreaterThan(512);
 });
 
 /** Two keys with one tag. */
