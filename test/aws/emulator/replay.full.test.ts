@@ -1,0 +1,95 @@
+/** Real events go singly through the built functions. It counts requests, because the emulator's timing says nothing. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { copyFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { draftListKey } from '../../../lib/aws/shared/table-key.ts';
+import { connect } from '../../../lib/client/connect.ts';
+import { segmentPrefix } from '../../../lib/format/object-key.ts';
+import { buildFunctions } from '../../../scripts/build-functions.ts';
+import { loadQuakes, parseQuake } from '../../demo/quakes.ts';
+import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
+import { installRuntime, startFunctionUrl } from '../../support/lambda/lambda-runtime.ts';
+import { range } from '../../support/read/read-steps.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
+
+const EVENTS_PER_RUN = 500;
+const KEY = 'Nevada';
+const CONTEXT = { awsRequestId: 'test', getRemainingTimeInMillis: () => 55_000 };
+
+/** Every call of `start` loads an instance with empty caches. */
+async function deploy({ bucket, table }, outdir) {
+  const environment = { ...EMULATOR_ENVIRONMENT, VARVE_BUCKET: bucket, VARVE_TABLE: table };
+  for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
+  const log = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  onTestFinished(() => {
+    log.mockRestore();
+    vi.unstubAllEnvs();
+  });
+  installRuntime();
+  await buildFunctions({ outdir });
+  let instances = 0;
+  const start = (name) => {
+    const copy = join(outdir, `${name}-${instances++}.js`);
+    copyFileSync(join(outdir, `${name}.js`), copy);
+    return createRequire(import.meta.url)(copy).handler;
+  };
+  return {
+    maintain: () => start('maintain')({}, CONTEXT),
+    async coldStream() {
+      const front = await startFunctionUrl(start('api'));
+      onTestFinished(() => front.close());
+      return connect({ url: front.url }).stream('quakes');
+    },
+  };
+}
+
+async function costOfRead(stream, selection) {
+  let gets = 0;
+  const count = ({ request }) => {
+    if (request.method === 'GET' && !request.path.startsWith('/v1/')) gets++;
+  };
+  subscribe('http.client.request.start', count);
+  const events = await Array.fromAsync(stream.read(selection), (message) => ({
+    key: message.key,
+    text: message.text(),
+  })).finally(() => unsubscribe('http.client.request.start', count));
+  return { events, gets };
+}
+
+test('T24: a rebuild and a key’s history take a tenth of the requests, and need no derived object', async () => {
+  await using store = await createAwsStore();
+  using folder = temporaryFolder();
+  const { maintain, coldStream } = await deploy(store, folder.path);
+  const { table, objects } = store.connect();
+  const quakes = await loadQuakes();
+  const sent = range(0, 2 * quakes.count)
+    .map((offset) => quakes.body(offset))
+    .map((text) => ({ key: parseQuake(text).place.split(', ').at(-1), text }));
+  const stream = await coldStream();
+  const { stream_id: streamId } = await stream.declare({});
+  for (const [offset, event] of sent.entries()) {
+    await stream.publish(event);
+    if (offset % EVENTS_PER_RUN === 0) await maintain();
+  }
+  await maintain();
+
+  const drafts = async () => (await objects.list({ prefix: segmentPrefix(streamId) })).names;
+  /** Returns the requests of the costlier read. */
+  async function readBoth() {
+    const history = await costOfRead(await coldStream(), { key: KEY });
+    const rebuild = await costOfRead(await coldStream(), {});
+    expect(history.events).toEqual(sent.filter(({ key }) => key === KEY));
+    expect(rebuild.events).toEqual(sent);
+    return Math.max(history.gets, rebuild.gets);
+  }
+
+  expect(await readBoth()).toBeLessThan(sent.length / 10);
+  await objects.deleteMany(await drafts());
+  expect(await readBoth()).toBeGreaterThanOrEqual(sent.length);
+  await maintain();
+  expect(await readBoth()).toBeLessThan(sent.length / 10);
+  await table.delete({ key: draftListKey(streamId) }, 'hint');
+  expect(await readBoth()).toBeGreaterThanOrEqual(sent.length);
+}, 600_000);
