@@ -12,6 +12,8 @@ import type { PlacedPiece } from './segment-item.ts';
 
 /** No further draft is added from here on. It keeps the index, which every new reader fetches, near 200 KiB. */
 export const PIECE_MESSAGES_MAX = 65_536;
+/** No further ref is added from here on. The filters of small blocks take up to 6 bytes a message in the index. */
+const BATCHED_MESSAGES_MAX = 524_288;
 /** Bounds the refs in memory when a piece's objects are bundles. */
 export const REFS_PER_OBJECT_MAX = 4;
 /** A reader of one message fetches and decodes its whole block. */
@@ -55,6 +57,8 @@ export async function buildPiece(
   const builder = new SegmentBuilder(from, BLOCK_BYTES);
   const object = new GrowingBytes(context.packing.pieceBytes + LAST_BLOCKS_BYTES);
   const add = (chunk: StoredChunk): void => object.add(builder.add(chunk));
+  const isFull = (): boolean =>
+    builder.encodedBytes >= bytesMax || builder.end - from >= BATCHED_MESSAGES_MAX;
   const finish = (): BuiltPiece => {
     const { end } = builder;
     if (end === from) return {};
@@ -74,7 +78,7 @@ export async function buildPiece(
       context.signal?.throwIfAborted();
       if (chunks === undefined) return { ...finish(), failedAt: ref.base };
       for (const chunk of chunks) add(chunk);
-      if (builder.encodedBytes >= bytesMax) break;
+      if (isFull()) break;
     }
   } catch (error) {
     // A corrupt object counts as missing, so that it does not fail the whole task.

@@ -2,7 +2,15 @@
 import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { append, createStream, readAll, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
+import { parseSegmentObjectName } from '../../../lib/format/object-key.ts';
+import {
+  append,
+  createStream,
+  publish,
+  readAll,
+  STREAM,
+  STREAM_ID,
+} from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOf } from '../../support/batches.ts';
 import { noise } from '../../support/noise.ts';
@@ -181,4 +189,15 @@ test('the index items of a packed segment stay for an hour', async () => {
   await collectAll(store);
   expect(keysOf(store, 'I')).toEqual([]);
   expect(objectsOf(store, 'chunks')).toHaveLength(1);
+});
+
+test('P1: a piece of tiny messages ends before its index outgrows the cache of a reader', async () => {
+  const store = openMemoryAws();
+  const batch = batchOf(...Array.from({ length: 8_192 }, () => 'x'));
+  await createStream(store, { segment_max_bytes: 65 * batch.bytes });
+  for (let commit = 0; commit <= 65; commit++) await publish(store, append(batch));
+  await packAll(store);
+
+  const ends = objectsOf(store, 'pieces').map((name) => parseSegmentObjectName(name)?.end);
+  expect(ends.toSorted()).toEqual([64 * 8_192, 65 * 8_192]);
 });
