@@ -66,6 +66,7 @@ async function openStream(settings = {}, options = {}) {
   };
 }
 
+const textOf = (message) => message.text();
 const textsOf = (messages) => messages.map(({ text }) => text);
 
 test('T24: a replay of the active segment takes a tenth of the requests, and packing fetches no chunk again', async () => {
@@ -93,6 +94,42 @@ test('T24: a read by key fetches only the single publishes of that key', async (
 
   // The third is the publish with two keys.
   expect(await rig.costOfRead({ key: 'k7' })).toEqual({ texts: ['7', '57', '101'], gets: 3 });
+});
+
+test('T24: requests with different keys that share a commit are all found', async () => {
+  const rig = await openStream();
+  const keys = ['a', 'b', 'c', 'd'];
+  await Promise.all(
+    keys.map((key) =>
+      rig.api.call('POST /v1/streams/s/messages', { body: { messages: [{ key, text: key }] } }),
+    ),
+  );
+
+  expect(rig.objects.calls.put).toBeLessThan(keys.length);
+  for (const key of keys) expect((await rig.costOfRead({ key })).texts).toEqual([key]);
+});
+
+test('T24: a read by key is complete after a later range of refs was cached', async () => {
+  const rig = await openStream();
+  await rig.publish(120);
+  const read = async (from) => (await all(rig.stream.read({ key: 'k7', from }))).map(textOf);
+
+  expect(await read(40)).toEqual(['57', '107']);
+  expect(await read(0)).toEqual(['7', '57', '107']);
+});
+
+test('T24 O16: a lost chunk is a gap only for a read of its own key', async () => {
+  const rig = await openStream();
+  for (const at of range(0, 9))
+    await rig.publish(1, () => [`k${at % 3}`]).then(() => rig.api.clock.advance(1));
+  await rig.objects.deleteMany([rig.objects.names()[4]]);
+  await rig.api.clock.advance(HOUR_MS);
+  const gaps = [];
+  const onGap = (gap) => gaps.push(gap);
+
+  expect((await rig.costOfRead({ key: 'k0', onGap })).texts).toEqual(['0', '3', '6']);
+  expect((await rig.costOfRead({ key: 'k1', onGap })).texts).toEqual(['1', '7']);
+  expect(gaps).toEqual([{ requested: 4, firstAvailable: 5, missing: 1, lost: true }]);
 });
 
 test('T24 U1: before the upgrade there are no drafts and no tags', async () => {
@@ -150,6 +187,29 @@ test.for(Object.keys(DAMAGE))(
     expect(rig.api.errors).toEqual([]);
   },
 );
+
+test('T24: a segment with a damaged draft is packed from its chunks', async () => {
+  const rig = await openStream();
+  await rig.publish(128);
+  await rig.pass(MINUTE_MS);
+  await DAMAGE['a damaged block'](rig);
+  await rig.api.clock.advance(25 * HOUR_MS);
+  await rig.publish(1);
+  await rig.pass(MINUTE_MS);
+
+  expect(await rig.costOfRead()).toEqual({ texts: textsOf(rig.sent), gets: 3 });
+});
+
+test('T24: a damaged draft that a new one would take in is built again', async () => {
+  const rig = await openStream();
+  await rig.publish(128);
+  await rig.pass(MINUTE_MS);
+  await DAMAGE['a damaged block'](rig);
+  await rig.publish(128);
+  await rig.pass(MINUTE_MS);
+
+  expect(await rig.costOfRead()).toEqual({ texts: textsOf(rig.sent), gets: 2 });
+});
 
 test('T24 O16: drafting continues after a lost chunk, which readers still meet as a gap', async () => {
   const rig = await openStream();
