@@ -9,6 +9,7 @@ import type { PushEvent } from '../ports/push.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
 import type { ChunkReader } from './read/chunk-reader.ts';
+import type { KeyIndexReader } from './read/key-index-reader.ts';
 import type { ReadAhead } from './read/read-ahead.ts';
 import type { RefCache } from './read/ref-cache.ts';
 import type { PackingTurns } from './segments/packing-turns.ts';
@@ -56,6 +57,11 @@ export interface AwsContext {
   readonly draftLists: LRUCache<string, { drafts: readonly PlacedPiece[]; atMs: number }>;
   /** When a read of this process last asked for a draft, by stream id. */
   readonly draftRequests: LRUCache<string, number>;
+  readonly keyIndexes: KeyIndexReader;
+  /** By stream id, with the elapsed time at which each was read. */
+  readonly keyIndexLists: LRUCache<string, { indexes: readonly PlacedPiece[]; atMs: number }>;
+  /** The elapsed time at which a read of this process last asked for a key index, by stream id. */
+  readonly keyIndexRequests: LRUCache<string, number>;
   readonly readAhead: ReadAhead;
   readonly packingTurns: PackingTurns;
   /** Ends a maintenance run. */

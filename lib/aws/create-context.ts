@@ -11,6 +11,7 @@ import type { Telemetry } from '../ports/telemetry.ts';
 import type { AwsContext, PackingLimits } from './aws-context.ts';
 import { scheduleSegments } from './maintenance/due-work.ts';
 import { ChunkReader } from './read/chunk-reader.ts';
+import { KeyIndexReader } from './read/key-index-reader.ts';
 import { ReadAhead } from './read/read-ahead.ts';
 import { RefCache } from './read/ref-cache.ts';
 import { PACKING_LIMITS } from './segments/pack-segment.ts';
@@ -90,6 +91,9 @@ export function createAwsContext({
     packed,
     draftLists: recentEntries(200),
     draftRequests: recentEntries(1_000),
+    keyIndexes: new KeyIndexReader(options.objects),
+    keyIndexLists: recentEntries(200),
+    keyIndexRequests: recentEntries(1_000),
     readAhead: new ReadAhead(segments, packed),
     looseRefs: recentEntries(32_768),
     refCache: new RefCache(options.clock),

@@ -1,9 +1,9 @@
 /**
  * The names of objects. `hh` is one byte of the stream id's CRC-32 in hex, which spreads streams over S3's prefixes.
  *
- *   {hh}/{stream id}/c/{ulid}                        the chunks of one commit
- *   {hh}/{stream id}/c/{ulid}-{messages}             a bundle of express commits that ends with this one
+ *   {hh}/{stream id}/c/{ulid}[-{messages}]           the chunks of one commit, or a bundle of express commits that ends with it
  *   {hh}/{stream id}/s/{first20}-{end20}-{ulid}      a sealed segment, or a piece of one: [first, end)
+ *   {hh}/{stream id}/k/{ulid}                        a key index
  *   {hh}/{stream or exchange id}/h/{ulid}            large delayed messages of one commit
  *   {hh}/{stream id}/x/{first20}-{end20}             offsets whose loss an operator accepted
  */
@@ -83,6 +83,21 @@ export function parseSegmentObjectName(name: string): SegmentObjectKey | undefin
   if (id === undefined || ulid === undefined || !isRange(first, end)) return undefined;
   const key = { streamId: streamId(id), first, end, ulid };
   return segmentObjectName(key) === name ? key : undefined;
+}
+
+/** Keys under this prefix sort by creation time. */
+export function keyIndexPrefix(id: StreamId): string {
+  return `${streamPrefix(id)}k/`;
+}
+
+export function keyIndexName(id: StreamId, ulid: Ulid): string {
+  return `${keyIndexPrefix(id)}${formatUlid(ulid)}`;
+}
+
+/** Undefined for any other key. */
+export function parseKeyIndexName(name: string): ChunkObjectKey | undefined {
+  const key = parseChunkObjectName(name.replace('/k/', '/c/'));
+  return key && keyIndexName(key.streamId, key.ulid) === name ? key : undefined;
 }
 
 export function skippedPrefix(id: StreamId): string {

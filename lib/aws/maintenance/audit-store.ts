@@ -6,6 +6,7 @@ import type { StreamId } from '../../core/log/ids.ts';
 import {
   parseChunkObjectName,
   parseDelayedObjectName,
+  parseKeyIndexName,
   parseSegmentObjectName,
   parseSkippedObjectName,
   streamPrefix,
@@ -20,6 +21,7 @@ import { auditNotes } from '../restore/repair-notes.ts';
 import { repairTable } from '../restore/repair-table.ts';
 import { referencedChunks, referencedPieces } from '../segments/collect-objects.ts';
 import { loadDrafts } from '../segments/draft-list.ts';
+import { loadKeyIndexes } from '../segments/key-index-list.ts';
 import { SegmentCache } from '../segments/segment-cache.ts';
 import { textOf } from '../shared/attribute.ts';
 import { objectNames } from '../shared/objects.ts';
@@ -100,11 +102,15 @@ async function auditObjects(
   }
   if (suspects.length === 0) return;
   const now = await referred(context, streamId);
-  // An old draft may have been replaced only just now.
+  // An old draft or key index may have been replaced only just now.
   const awaitsRemoval = await hasRemovalDue(context, streamId);
-  for (const name of suspects.filter((one) => !(awaitsRemoval && parseSegmentObjectName(one)))) {
+  for (const name of suspects.filter((one) => !(awaitsRemoval && mayBeDerived(one)))) {
     if (!now.has(idOf(name) ?? '')) reportOrphan(watcher, name);
   }
+}
+
+function mayBeDerived(name: string): boolean {
+  return (parseSegmentObjectName(name) ?? parseKeyIndexName(name)) !== undefined;
 }
 
 /** Referenced items were verified with their messages. */
@@ -130,10 +136,11 @@ async function referred(context: AwsContext, streamId: StreamId): Promise<Readon
   const chunks = await referencedChunks(context.table, stream.tail);
   const pieces = await referencedPieces(context.table, streamId);
   const { drafts } = await loadDrafts(context.table, streamId);
+  const { indexes } = await loadKeyIndexes(context.table, streamId);
   return new Set([
     ...chunks.keys(),
     ...pieces.keys(),
-    ...drafts.map(({ ulid }) => formatUlid(ulid)),
+    ...[...drafts, ...indexes].map(({ ulid }) => formatUlid(ulid)),
   ]);
 }
 
@@ -174,7 +181,12 @@ async function isForeign(
 }
 
 function keyOf(name: string) {
-  return parseChunkObjectName(name) ?? parseSegmentObjectName(name) ?? parseDelayedObjectName(name);
+  return (
+    parseChunkObjectName(name) ??
+    parseSegmentObjectName(name) ??
+    parseDelayedObjectName(name) ??
+    parseKeyIndexName(name)
+  );
 }
 
 function streamOf(name: string): StreamId | undefined {

@@ -17,6 +17,7 @@ import { flushExpress } from '../express/flush-express.ts';
 import { advanceHorizon } from '../publish/fence-ulid.ts';
 import { collectObjects } from '../segments/collect-objects.ts';
 import { draftSegment } from '../segments/draft-segment.ts';
+import { indexKeys } from '../segments/index-keys.ts';
 import { maintainSegments } from '../segments/maintain-segments.ts';
 import { removeDropped } from '../segments/remove-dropped.ts';
 import { removePacked } from '../segments/remove-packed.ts';
@@ -38,8 +39,10 @@ interface WorkDone {
   readonly workVersion?: number;
 }
 
+type DerivedWork = 'drafts' | 'keys';
+
 /** The tasks guarded by the tail's work version. */
-type TailWork = Exclude<DueKind, 'consumers' | 'super_stream' | 'express' | 'expiry' | 'drafts'>;
+type TailWork = Exclude<DueKind, 'consumers' | 'super_stream' | 'express' | 'expiry' | DerivedWork>;
 
 const WORK: {
   readonly [Kind in TailWork]: (context: AwsContext, stream: CachedStream) => Promise<WorkDone>;
@@ -80,7 +83,7 @@ const LANES = {
   cleanup: 32,
   /** Leaves most of the registry's write capacity to requests. */
   expiry: 8,
-  /** Works only while no task of `segments` is due. */
+  /** Also key indexes. Works only while no task of `segments` is due. */
   drafts: 8,
 } as const;
 
@@ -96,8 +99,13 @@ interface DueTask {
 
 /** Tasks that share a stream's work version would undo each other's completion, so they form one sequence. */
 function sequenceOf({ kind, streamId }: DueTask): string {
-  const isOwn = kind === 'express' || kind === 'expiry' || kind === 'drafts';
+  const isOwn = kind === 'express' || kind === 'expiry' || isDerived(kind);
   return `${isOwn ? kind : 'tail'} ${streamId}`;
+}
+
+/** Late drafts and key indexes only make reads slower. */
+function isDerived(kind: DueTask['kind']): kind is DerivedWork {
+  return kind === 'drafts' || kind === 'keys';
 }
 
 function idOf({ key }: DueItem): string {
@@ -107,7 +115,7 @@ function idOf({ key }: DueItem): string {
 function laneOf(sequence: readonly DueTask[]): Lane {
   if (sequence.some(({ kind }) => kind === 'express')) return 'flushes';
   if (sequence.some(({ kind }) => kind === 'expiry')) return 'expiry';
-  if (sequence.some(({ kind }) => kind === 'drafts')) return 'drafts';
+  if (sequence.some(({ kind }) => isDerived(kind))) return 'drafts';
   return sequence.some(({ kind }) => kind === 'segments') ? 'segments' : 'cleanup';
 }
 
@@ -252,7 +260,7 @@ class DueRun {
     }
     if (kind === 'expiry') return await this.#expire(item, batch);
     if (kind === 'consumers') return await this.#evictConsumers(item);
-    if (kind === 'drafts') return await this.#draft(item);
+    if (isDerived(kind)) return await this.#derive(item);
     const stream = await context.streams.loadById(streamId);
     if (stream !== undefined) {
       const { againMs, workVersion } = await WORK[kind](context, stream);
@@ -270,11 +278,15 @@ class DueRun {
     this.#trimmed.add(item.streamId);
   }
 
-  /** Takes one step, so that other streams and packing get their turns. The task stays while more is left. */
-  async #draft(item: DueItem): Promise<void> {
-    const stream = await this.#context.streams.loadById(item.streamId);
-    const hasMore = stream !== undefined && (await draftSegment(this.#context, stream));
-    if (!hasMore) await deleteDue(this.#context.table, item);
+  /** Takes one step, so that other streams and packing get their turns. A task for drafts stays while more is left. */
+  async #derive(item: DueItem): Promise<void> {
+    const context = this.#context;
+    const stream = await context.streams.loadById(item.streamId);
+    if (stream !== undefined) {
+      if (item.kind === 'keys') await indexKeys(context, stream);
+      else if (await draftSegment(context, stream)) return;
+    }
+    await deleteDue(context.table, item);
   }
 
   /** A concurrent write beyond the limit rewrites this task (PROTOCOL R16). */
@@ -286,8 +298,7 @@ class DueRun {
 
   #report(): WorkReport {
     const nowMs = this.#context.clock.nowMs();
-    // Late drafts only make reads slower.
-    const oldest = this.#left.values().find(({ kind }) => kind !== 'drafts');
+    const oldest = this.#left.values().find(({ kind }) => !isDerived(kind));
     const oldestMs = Math.min(nowMs, oldest?.dueMs ?? nowMs, ...this.#failed.values());
     return {
       done: this.#done,

@@ -29,6 +29,8 @@ const KINDS = {
   d: 'removal',
   /** Apply `delete_after`. */
   e: 'expiry',
+  /** Index the keys of packed pieces. */
+  k: 'keys',
   /** Copy chunks of the active segment into drafts. */
   r: 'drafts',
   /** Seal, drop and pack segments. */

@@ -55,7 +55,8 @@ export class ChunkReader {
   /** Uncached reads in flight, which the refs of a bundle share. */
   readonly #bundles = new Map<string, Loading>();
   readonly #recent: LRUCache<string, { readonly loading: Loading }>;
-  readonly #window = new ReadWindow();
+  /** Reads by key and the indexer share it. */
+  readonly window: ReadWindow = new ReadWindow();
 
   constructor(dependencies: Dependencies, cacheBytes = CACHE_BYTES_DEFAULT) {
     this.#dependencies = dependencies;
@@ -85,13 +86,13 @@ export class ChunkReader {
     const requests = this.#requestsFor(read, refs);
     const send = (request: Request) => this.#send(read, request);
     let count = 0;
-    for await (const [, loaded] of this.#window.load(requests, send, read.windowBytes)) {
+    for await (const [, loaded] of this.window.load(requests, send, read.windowBytes)) {
       if (loaded === undefined) break;
       yield* loaded;
       count += loaded.length;
     }
     const loadLate = (ref: PlacedRef) => this.#loadRef({ ...read, isFlushLate: true }, ref);
-    yield* this.#window.load(refs.slice(count), loadLate, read.windowBytes);
+    yield* this.window.load(refs.slice(count), loadLate, read.windowBytes);
   }
 
   /** Caches this process's own writes for its live readers. */

@@ -32,6 +32,7 @@ import type { PlacedRef } from '../streams/placed-refs.ts';
 import type { Tail } from '../streams/tail-item.ts';
 import { addDraft, draftsFrom, requestMissingDraft } from './draft-reader.ts';
 import { findLoose, findPiece, findUnpacked, type Source } from './find-source.ts';
+import { addIndexed } from './read-key.ts';
 import { loadSkipped } from './skipped-ranges.ts';
 
 /** Each skipped piece costs one request for its index. */
@@ -152,6 +153,7 @@ async function fillPage(
   page: ChunkPage<BlockFilter>,
 ): Promise<Missing | undefined> {
   while (!page.isFull()) {
+    if (await addIndexed(context, tail, page)) return undefined;
     const source =
       (await findPiece(context, tail, page.next)) ?? (await draftOrChunks(context, tail, page));
     if (source === 'added') continue;

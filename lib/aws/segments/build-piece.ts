@@ -37,6 +37,7 @@ export interface BuiltPiece {
     readonly bytes: Uint8Array;
     readonly indexStart: number;
     readonly end: number;
+    readonly hasKeys: boolean;
   };
   /** The first offset of the draft or ref that was missing or damaged. */
   readonly failedAt?: number;
@@ -64,7 +65,7 @@ export async function buildPiece(
     if (end === from) return {};
     const { rest, indexStart } = builder.finish();
     object.add(rest);
-    return { piece: { bytes: object.bytes(), indexStart, end } };
+    return { piece: { bytes: object.bytes(), indexStart, end, hasKeys: builder.hasKeys } };
   };
 
   for (const draft of drafts) {

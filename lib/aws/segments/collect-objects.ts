@@ -8,7 +8,9 @@ import type { StreamId } from '../../core/log/ids.ts';
 import {
   chunkObjectName,
   chunkPrefix,
+  keyIndexPrefix,
   parseChunkObjectName,
+  parseKeyIndexName,
   parseSegmentObjectName,
   segmentPrefix,
 } from '../../format/object-key.ts';
@@ -27,6 +29,7 @@ import { indexRefs } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
 import { isNeeded, loadDrafts } from './draft-list.ts';
+import { loadKeyIndexes, retainedIndexes } from './key-index-list.ts';
 import { sealedFrom } from './stream-segments.ts';
 
 /** A shorter stream has at most a page of chunks, and needs no listing position. */
@@ -83,7 +86,26 @@ export async function collectObjects(
     ulidOf: (object) => parseSegmentObjectName(object)?.ulid,
     isSorted: false,
   });
-  return chunks + pieces.deleted;
+  const wasSealed = control !== undefined && numberOf(control, 'se') > 0;
+  const indexes = wasSealed ? await collectKeyIndexes(context, now.tail, horizon) : 0;
+  return chunks + pieces.deleted + indexes;
+}
+
+async function collectKeyIndexes(
+  { table, objects, layout }: AwsContext,
+  { streamId, first }: Tail,
+  horizon: Ulid,
+): Promise<number> {
+  if (!(await layout.writable(LAYOUT_OF.drafts))) return 0;
+  const indexes = retainedIndexes(await loadKeyIndexes(table, streamId), first);
+  const { deleted } = await deleteOthers(objects, {
+    prefix: keyIndexPrefix(streamId),
+    upTo: horizon,
+    referred: new Map(indexes.map((index) => [formatUlid(index.ulid), index])),
+    ulidOf: (object) => parseKeyIndexName(object)?.ulid,
+    isSorted: true,
+  });
+  return deleted;
 }
 
 /** An object is provably unneeded only if the referenced ones hold every retained message. */

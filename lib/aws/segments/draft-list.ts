@@ -1,26 +1,16 @@
 /**
- * The item that lists a stream's drafts (PROTOCOL R38). Attributes: b their first offsets, o their refs, e the offset up
- * to which drafting has come, r the ranges to draft again as pairs of offsets, v a version unique to each put.
+ * The item that lists a stream's drafts (PROTOCOL R38). Its further attributes: e the offset up to which drafting has
+ * come, r the ranges to draft again as pairs of offsets.
  */
+
 import type { StreamId } from '../../core/log/ids.ts';
-import { CorruptChunk } from '../../format/corrupt-chunk.ts';
-import { decodePieceRef } from '../../format/segments/piece-ref.ts';
-import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { DueContext } from '../maintenance/due-work.ts';
-import { mintUlid } from '../publish/mint-ulid.ts';
-import {
-  asBytes,
-  asNumber,
-  bytesValue,
-  listOf,
-  listValue,
-  numberOf,
-  numberValue,
-  textValue,
-} from '../shared/attribute.ts';
+import { asNumber, listOf, listValue, numberOf, numberValue } from '../shared/attribute.ts';
 import type { Attribute, Item, Table } from '../shared/table.ts';
 import { draftListKey } from '../shared/table-key.ts';
-import { type PlacedPiece, pieceValue } from './segment-item.ts';
+import { unlessDamaged } from '../shared/unless-damaged.ts';
+import { decodeListed, saveListed } from './derived-list.ts';
+import type { PlacedPiece } from './segment-item.ts';
 
 /** Offsets [base, end). Both are boundaries of refs. */
 export interface DraftRange {
@@ -47,23 +37,13 @@ const NO_DRAFTS: DraftState = { drafts: [], end: 0, redo: [] };
 /** A damaged list counts as empty, and the next save replaces it. */
 export async function loadDrafts(table: Table, streamId: StreamId): Promise<DraftList> {
   const item = await table.get(draftListKey(streamId));
-  const list = { streamId, version: item?.['v'] };
-  try {
-    return { ...list, ...(item === undefined ? NO_DRAFTS : decodeDrafts(item, streamId)) };
-  } catch (error) {
-    if (!(error instanceof CorruptChunk)) ignoreCorrupt(error);
-    return { ...list, ...NO_DRAFTS };
-  }
+  const state = (item && unlessDamaged(() => decodeDrafts(item, streamId))) ?? NO_DRAFTS;
+  return { ...state, streamId, version: item?.['v'] };
 }
 
 export function decodeDrafts(item: Item, streamId: StreamId): DraftState {
   const label = (): string => `the drafts of stream ${streamId}`;
-  const bases = listOf(item, 'b');
-  const drafts = listOf(item, 'o').map((encoded, index) => {
-    const piece = decodePieceRef(asBytes(encoded, label), label());
-    const base = asNumber(bases[index], label);
-    return { ...piece, base, end: base + piece.count };
-  });
+  const drafts = decodeListed(item, label);
   const offsets = listOf(item, 'r');
   const redo = Array.from({ length: offsets.length / 2 }, (_, index) => ({
     base: asNumber(offsets[2 * index], label),
@@ -78,20 +58,11 @@ export async function saveDrafts(
   { streamId, version }: DraftList,
   { drafts, end, redo }: DraftState,
 ): Promise<void> {
-  const { k, s } = draftListKey(streamId);
-  const item = {
-    k: textValue(k),
-    s: textValue(s),
-    b: listValue(...drafts.map(({ base }) => numberValue(base))),
-    o: listValue(...drafts.map(pieceValue)),
+  const attributes = {
     e: numberValue(end),
     r: listValue(...redo.flatMap((range) => [numberValue(range.base), numberValue(range.end)])),
-    v: bytesValue(mintUlid(context)),
   };
-  const condition = version
-    ? { condition: '#v = :version', values: { ':version': version } }
-    : { condition: 'attribute_not_exists(#v)' };
-  await context.table.put({ item, ...condition }, 'hint');
+  await saveListed(context, { key: draftListKey(streamId), version, listed: drafts, attributes });
 }
 
 /** The state in which a draft that cannot be read is to be built again. */

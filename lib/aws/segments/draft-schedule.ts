@@ -35,8 +35,12 @@ export async function scheduleDraft(
   streamId: StreamId,
   when: 'now' | 'later' = 'now',
 ): Promise<void> {
-  const period = Math.floor(context.clock.nowMs() / TASK_PERIOD_MS) + (when === 'now' ? 0 : 1);
-  await putDue(context, { kind: 'drafts', streamId, dueMs: period * TASK_PERIOD_MS });
+  await putDue(context, { kind: 'drafts', streamId, dueMs: taskDueMs(context, when) });
+}
+
+export function taskDueMs({ clock }: DueContext, when: 'now' | 'later'): number {
+  const period = Math.floor(clock.nowMs() / TASK_PERIOD_MS) + (when === 'now' ? 0 : 1);
+  return period * TASK_PERIOD_MS;
 }
 
 /** A queue is read once, and a stream that expires within the hour is never packed. */

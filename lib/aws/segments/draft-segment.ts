@@ -12,6 +12,7 @@ import type { PlacedRef } from '../streams/placed-refs.ts';
 import { refsBefore } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { buildPiece, countObjects, PIECE_MESSAGES_MAX, planRefs, sizeOf } from './build-piece.ts';
+import { LISTED_MAX } from './derived-list.ts';
 import {
   type DraftRange,
   type DraftState,
@@ -27,8 +28,6 @@ import type { PlacedPiece } from './segment-item.ts';
 const STEP_BYTES_MAX = 4 * 1024 * 1024;
 /** Larger drafts are not merged, because every replaced one is billed as a noncurrent version. */
 const MERGED_BYTES_MAX = 2 * 1024 * 1024;
-/** Keeps the list within 40 KB. */
-const DRAFTS_MAX = 1_000;
 
 /** Writes at most one draft. Returns true if there may be more to do now. */
 export async function draftSegment(context: AwsContext, stream: CachedStream): Promise<boolean> {
@@ -43,7 +42,7 @@ export async function draftSegment(context: AwsContext, stream: CachedStream): P
     end: list.end >= start ? list.end : await boundaryFrom(context, stream, start),
     redo: list.redo.filter((range) => range.end > start),
   };
-  if (state.drafts.length >= DRAFTS_MAX) return false;
+  if (state.drafts.length >= LISTED_MAX) return false;
   const [oldest, ...laterRedo] = state.redo;
   const redo =
     oldest !== undefined && oldest.base < start

@@ -245,7 +245,7 @@ function checked<Value>(decode: () => Value): Value {
 }
 
 /** An LRU cache for immutable data. Concurrent reads share one load; failures and misses are not cached. */
-class SharedReads<Value> {
+export class SharedReads<Value> {
   readonly #recent: LRUCache<string, { readonly loading: Loading<Value> }>;
 
   constructor(maxSize: number) {

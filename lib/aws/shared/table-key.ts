@@ -42,6 +42,10 @@ export function draftListKey(id: StreamId): ItemKey {
   return { k: controlKey(id).k, s: 'd' };
 }
 
+export function keyIndexListKey(id: StreamId): ItemKey {
+  return { k: controlKey(id).k, s: 'i' };
+}
+
 /** Exists once a stream has used express storage. */
 export function expressCursorKey(id: StreamId): ItemKey {
   return { k: controlKey(id).k, s: 'x' };

@@ -71,6 +71,17 @@ export function decodeSegmentBlock(
   }
 }
 
+/** Like {@link decodeSegmentBlock} for a block of which only the first offset is known. */
+export function decodeBlockAt(bytes: Uint8Array, base: number): readonly SegmentBlockChunk[] {
+  try {
+    const block = parseVerified(bytes);
+    if (block.base !== base) throw mismatch();
+    return blockChunks(block);
+  } catch (error) {
+    throw asCorrupt(error, `the block at offset ${base}`);
+  }
+}
+
 /** Like {@link decodeSegmentBlock} for a block that is passed on without being decompressed. */
 export function verifySegmentBlock(bytes: Uint8Array, block: SegmentBlock, what: string): void {
   try {

@@ -43,6 +43,11 @@ export class SegmentBuilder {
     return this.#pending.filling.end;
   }
 
+  /** Whether a message in a closed block has a key. */
+  get hasKeys(): boolean {
+    return this.#blocks.some(({ summary }) => summary.keys.length > 0);
+  }
+
   /** Returns the bytes to append to the object, which are empty until a block closes. */
   add(chunk: SegmentChunk): Uint8Array {
     const { count, timeMs, records } = chunk;

@@ -60,10 +60,14 @@ export const OPERATION_UNITS = {
   draftCheck: units({ writeUnits: 1, readUnits: 4 }),
   /** One draft that takes in an earlier one, as it does on average. Add a GET per chunk, which the packer then saves. */
   draftStep: units({ puts: 1, gets: 2, writeUnits: 3, readUnits: 5 }),
+  /** For a piece whose messages have keys: its task, which may find too few pieces for an index. */
+  keyIndexCheck: units({ writeUnits: 2, readUnits: 4 }),
+  /** One key index that takes in an earlier one, and the task after it. Add a GET per piece and per MiB of it. */
+  keyIndexStep: units({ puts: 1, gets: 1, writeUnits: 4, readUnits: 4 }),
   /** Drops an expired segment: updates the tail and schedules the removal. */
   dropSegment: units({ writeUnits: 3, readUnits: 2 }),
   /** At most hourly per stream. Excludes the deleted items. */
-  removalPass: units({ writeUnits: 4, readUnits: 13 }),
+  removalPass: units({ writeUnits: 4, readUnits: 14 }),
   /** One removal pass in four verifies a random block. */
   auditSample: units({ gets: 2, readUnits: 1 }),
   /** Stores a new publisher's name. */

@@ -3,12 +3,14 @@
 import { AUTO_BYTES_MAX, BUSY_COMMITS } from '../../aws/express/auto-express.ts';
 import { BUNDLES_PER_BATCH, QUERIED_ITEMS_MIN } from '../../aws/express/bundle.ts';
 import { EXPRESS_BYTES_MAX } from '../../aws/express/put-express.ts';
+import { RUN_BYTES } from '../../aws/segments/block-runs.ts';
 import { REFS_PER_OBJECT_MAX } from '../../aws/segments/build-piece.ts';
 import {
   DRAFT_OBJECTS_MIN,
   MESSAGES_PER_TASK,
   REF_BYTES_MAX,
 } from '../../aws/segments/draft-schedule.ts';
+import { UNINDEXED_MESSAGES_MAX, UNINDEXED_PIECES_MAX } from '../../aws/segments/key-index-list.ts';
 import { PACKING_LIMITS } from '../../aws/segments/pack-segment.ts';
 import { allowsAutoExpress } from '../../core/log/auto-express-setting.ts';
 import { SEGMENT_BYTES_DEFAULT } from '../../core/log/limits.ts';
@@ -271,9 +273,25 @@ function maintenanceUnits(workload: Workload, volume: Volume): Units {
     [packSegment, packs],
     [packPiece, packs * pieces],
     [newChunk, packs * objects],
+    [keyIndexUnits(workload, { pieces, bytes: bytesOf(volume, segments) }), packs],
     [dropSegment, 1],
     [removalPass, passes * (1 + packs)],
     [auditSample, (passes * (1 + packs)) / 4],
+  ]);
+}
+
+/** For one segment. Worst case: its messages have keys, and do not compress. */
+function keyIndexUnits(
+  { queue, messageBytes }: Workload,
+  { pieces, bytes }: { readonly pieces: number; readonly bytes: number },
+): Units {
+  if (queue) return sumUnits([]);
+  const { keyIndexCheck, keyIndexStep, newChunk } = OPERATION_UNITS;
+  const byMessages = Math.min(pieces, bytes / messageBytes / UNINDEXED_MESSAGES_MAX);
+  return sumUnits([
+    [keyIndexCheck, pieces],
+    [keyIndexStep, Math.max(pieces / UNINDEXED_PIECES_MAX, byMessages)],
+    [newChunk, pieces + Math.max(pieces, bytes / RUN_BYTES)],
   ]);
 }
 

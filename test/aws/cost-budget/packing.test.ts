@@ -10,7 +10,7 @@ import {
   type Units,
 } from '../../../lib/programs/cost/operation-units.ts';
 import { readPage } from '../../../lib/services/read/read-page.ts';
-import { at, batchOf } from '../../support/batches.ts';
+import { at, batchOf, batchWith } from '../../support/batches.ts';
 import {
   type CountedStore,
   openStream,
@@ -28,6 +28,8 @@ const {
   draftStep,
   dropSegment,
   keepChangedLimit,
+  keyIndexCheck,
+  keyIndexStep,
   removalPass,
   removeIndexItem,
   removeSegment,
@@ -171,6 +173,46 @@ describe('the active segment', () => {
 
     expect(await publishAndDraft(store)).toEqual(
       sumUnits([MAINTENANCE_PASSES, [draftStep, 1], [newChunk, MESSAGES_PER_TASK]]),
+    );
+  });
+});
+
+describe('keys', () => {
+  /** Returns what packing each segment costs, with the tasks that follow from it. */
+  async function costsOfSegments(count: number, key?: string): Promise<Units[]> {
+    const batch = batchWith(['x', undefined, key]);
+    const store = await openStream({ segment_max_bytes: batch.bytes });
+    await publishEach(store, [{ batch }]);
+    const costs: Units[] = [];
+    while (costs.length < count) {
+      await publishEach(store, [{ batch }]);
+      costs.push(await store.costOf(() => pack(store)));
+    }
+    return costs;
+  }
+
+  /** Each round of tasks reads the schedule once more. */
+  const listing = { ...maintenancePass, readUnits: maintenancePass.readUnits - 1 };
+
+  test('add a check to each piece, and an index to every eighth', async () => {
+    const plain = await costsOfSegments(16);
+    const keyed = await costsOfSegments(16, 'k');
+
+    expect(keyed[14]).toEqual(
+      sumUnits([
+        [plain[14], 1],
+        [listing, 1],
+        [keyIndexCheck, 1],
+      ]),
+    );
+    expect(keyed[15]).toEqual(
+      sumUnits([
+        [plain[15], 1],
+        [listing, 2],
+        [keyIndexCheck, 1],
+        [keyIndexStep, 1],
+        [newChunk, 2 * 8],
+      ]),
     );
   });
 });

@@ -34,7 +34,7 @@ test('collection lists only the dropped range of objects, not the whole stream',
   await store.maintenance.run(NEVER);
 
   expect(store.objects.names().filter((one) => one.includes('/c/'))).toHaveLength(3_000);
-  expect(store.objects.calls.list - before).toBeLessThanOrEqual(3);
+  expect(store.objects.calls.list - before).toBeLessThanOrEqual(4);
 });
 
 test('a task of an unknown kind is left for a newer version', async () => {

@@ -1,73 +1,23 @@
 /** Drafts and key tags (PROTOCOL R38, R39), with the real limits. */
 import { expect, test } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { loadDrafts } from '../../../lib/aws/segments/draft-list.ts';
 import { draftListKey } from '../../../lib/aws/shared/table-key.ts';
 import { chunkPrefix, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
 import { tagOfKey } from '../../../lib/format/tail-ref.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
-import { createMemoryObjects } from '../../simulation/memory-objects.ts';
-import { createMemoryTable } from '../../simulation/memory-table.ts';
-import { createApi } from '../../support/api.ts';
-import { all, clientOf } from '../../support/client/client-api.ts';
+import { all } from '../../support/client/client-api.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
-
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-
-async function openStream(settings = {}, options = {}) {
-  const aws = { table: createMemoryTable(), objects: createMemoryObjects() };
-  const api = createApi({ store: 'aws', aws, ...options });
-  const stream = clientOf(api).stream('s');
-  const { stream_id: streamId } = await stream.declare(settings);
-  const sent = [];
-  /** On an instance with empty caches. */
-  const cold = () =>
-    clientOf(createApi({ store: 'aws', aws, startMs: api.clock.nowMs(), ...options })).stream('s');
-  const context = () =>
-    createAwsContext({
-      ...aws,
-      clock: api.clock,
-      random: createSystemRandom(),
-      meter: createPrometheusMeter(),
-      telemetry: api.http.telemetry,
-    });
-  return {
-    ...aws,
-    api,
-    stream,
-    streamId,
-    sent,
-    cold,
-    audit: () => createAwsAudit(context()),
-    async publish(count, keysOf = (at) => [`k${at % 50}`]) {
-      for (const at of range(0, count)) {
-        const messages = keysOf(at).map((key, index) => ({ key, text: `${sent.length + index}` }));
-        await stream.publish(messages);
-        sent.push(...messages);
-      }
-    },
-    async pass(ms) {
-      await api.clock.advance(ms);
-      await api.maintain();
-    },
-    async costOfRead(selection = {}) {
-      const before = aws.objects.calls.get;
-      const texts = (await all(cold().read(selection))).map((one) => one.text());
-      return { texts, gets: aws.objects.calls.get - before };
-    },
-    drafts: async () => (await loadDrafts(aws.table, streamId)).drafts,
-    /** Drafts and pieces. */
-    large: () => aws.objects.names().filter(parseSegmentObjectName),
-  };
-}
+import {
+  corrupt,
+  damageList,
+  HOUR_MS,
+  INDEX_DAMAGE,
+  MINUTE_MS,
+  openStream,
+  textsOf,
+} from './derived-rig.ts';
 
 const textOf = (message) => message.text();
-const textsOf = (messages) => messages.map(({ text }) => text);
 
 test('T24: a replay of the active segment takes a tenth of the requests, and packing fetches no chunk again', async () => {
   const rig = await openStream();
@@ -153,22 +103,12 @@ test.for([{ maxAge: '1h' }, { segmentMaxBytes: 10 }])(
   },
 );
 
-async function corrupt({ objects }, name, share) {
-  const bytes = Uint8Array.from(await objects.get(name));
-  bytes[Math.floor(share * (bytes.length - 1))] ^= 0xff;
-  await objects.deleteMany([name]);
-  await objects.put(name, bytes);
-}
-
 const DAMAGE = {
   'a missing draft': (rig) => rig.objects.deleteMany(rig.large()),
   'a damaged block': (rig) => Promise.all(rig.large().map((name) => corrupt(rig, name, 0.1))),
   'a damaged index': (rig) => Promise.all(rig.large().map((name) => corrupt(rig, name, 1))),
   'a missing list': ({ table, streamId }) => table.delete({ key: draftListKey(streamId) }, 'hint'),
-  async 'a damaged list'({ table, streamId }) {
-    const item = await table.get(draftListKey(streamId));
-    if (item) await table.put({ item: { ...item, o: { L: [{ B: Uint8Array.of(1) }] } } }, 'hint');
-  },
+  'a damaged list': ({ table, streamId }) => damageList(table, draftListKey(streamId)),
 };
 
 test.for(Object.keys(DAMAGE))(
@@ -339,14 +279,16 @@ function collidingKeys(): string[] {
 }
 
 test.for(range(1, IS_FULL ? 21 : 3))(
-  'T24: each read by key and each replay equals what was published, with seed %i',
+  'T24 T25: each read by key and each replay equals what was published, with seed %i',
   async (seed) => {
     const random = seededRandom(seed);
     const pick = (choices) => choices[Math.floor(random() * choices.length)];
-    const keys = [...collidingKeys(), 'a', 'b', undefined];
+    // The next two have the same CRC-32.
+    const keys = [...collidingKeys(), 'plumless', 'buckeroo', 'a', undefined];
     const rig = await openStream({ storageClass: pick(['standard', 'express']) });
     let first = 0;
     const steps = [
+      () => pick(Object.values(INDEX_DAMAGE))(rig),
       () => rig.pass(pick([MINUTE_MS, 2 * HOUR_MS])),
       () => rig.api.clock.advance(25 * HOUR_MS),
       async () => {
@@ -361,20 +303,23 @@ test.for(range(1, IS_FULL ? 21 : 3))(
       },
     ];
     let drafted = 0;
+    let indexed = 0;
     for (const _ of range(0, 12)) {
+      await rig.addSegments(pick([0, 3, 9]), () => range(0, pick([1, 3])).map(() => pick(keys)));
       await rig.publish(pick([5, 70, 140]), () => range(0, pick([1, 1, 3])).map(() => pick(keys)));
       await rig.pass(2 * MINUTE_MS);
       drafted += (await rig.drafts()).length;
+      indexed += (await rig.indexes()).length;
       await pick(steps)();
       const from = first + pick([0, Math.floor(random() * (rig.sent.length - first))]);
-      for (const key of [undefined, pick(keys)]) {
+      for (const key of [undefined, pick(keys), pick(keys)]) {
         const expected = rig.sent.slice(from).filter((one) => key === undefined || one.key === key);
         const read = await all(pick([rig.stream, rig.cold()]).read({ from, key }));
         expect(read.map((one) => one.text())).toEqual(textsOf(expected));
       }
     }
 
-    expect(drafted).toBeGreaterThan(0);
+    expect(Math.min(drafted, indexed)).toBeGreaterThan(0);
     expect(rig.api.errors).toEqual([]);
   },
 );

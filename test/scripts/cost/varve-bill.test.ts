@@ -101,15 +101,16 @@ test.each([
   expect(more('readUnits')).toBeCloseTo(expected.readUnits, 6);
 });
 
-test('data retained for over an hour is packed: one GET per publish, one PUT per piece', () => {
+test('data retained for over an hour is packed and indexed: one GET per publish, one PUT per piece', () => {
   const short = tracked(256);
   const kept = { ...short, retentionMs: 24 * 3_600_000 };
   const [packed, least] = [kept, short].map((each) => monthlyUnits(each, volumeOf(each)));
   const more = (name: 'puts' | 'gets') => (packed?.[name] ?? 0) - (least?.[name] ?? 0);
 
-  expect(more('gets') / PUBLISHES).toBeCloseTo(1, 3);
-  // A segment of 64 MiB is three pieces of up to 24 MiB, and 256 publishes of 256 KiB.
-  expect(more('puts') / PUBLISHES).toBeCloseTo(3 / 256, 6);
+  // A segment of 64 MiB is three pieces of up to 24 MiB, and 256 publishes of 256 KiB. Its 65,536 messages get one
+  // key index, which takes a GET for each piece, each MiB and one earlier index.
+  expect(more('gets') / PUBLISHES).toBeCloseTo(1 + (3 + 64 + 1) / 256, 3);
+  expect(more('puts') / PUBLISHES).toBeCloseTo((3 + 1) / 256, 6);
 });
 
 test('express publishes are drafted and packed by the bundle, with fewer PUTs and in less time', () => {
@@ -122,7 +123,7 @@ test('express publishes are drafted and packed by the bundle, with fewer PUTs an
   };
   const saving = (name: string) => packing(false, name) / packing(true, name);
 
-  expect(saving('S3 GET')).toBeCloseTo(32, 0);
+  expect(saving('S3 GET')).toBeCloseTo(31, 0);
   expect(saving('S3 PUT')).toBeGreaterThan(1);
   expect(saving('Lambda GiB-seconds')).toBeGreaterThan(10);
 });

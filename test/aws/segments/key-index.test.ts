@@ -1,0 +1,236 @@
+/** Key indexes (PROTOCOL R40), with the real limits. drafts.test.ts compares random histories with a full scan. */
+import { expect, test } from 'vitest';
+import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
+import { parseKeyIndexName, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
+import { all, clientOf } from '../../support/client/client-api.ts';
+import { range } from '../../support/read/read-steps.ts';
+import { bearer, requireTokens } from '../../support/tokens.ts';
+import { corrupt, HOUR_MS, INDEX_DAMAGE, MINUTE_MS, openStream } from './derived-rig.ts';
+
+const SEGMENTS = 40;
+/** The head, the bucket and the block. */
+const INDEXED_GETS = 3;
+
+/** Segment n has the keys `k<n>` at offset 2n, and `all`. */
+async function openHistory(settings = {}, options = {}) {
+  const rig = await openStream(settings, options);
+  await rig.addSegments(SEGMENTS + 1);
+  await rig.pass(MINUTE_MS);
+  return rig;
+}
+
+/** The active segment's publish has two keys, so each read fetches it too. */
+const FAST_READ = { texts: ['14'], gets: INDEXED_GETS + 1 };
+
+const spansOf = async (rig) => (await rig.indexes()).map(({ base, end }) => [base, end]);
+
+async function dueKinds({ table, api }) {
+  return (await findDue(table, api.clock.nowMs() + 9 * HOUR_MS)).map(({ kind }) => kind);
+}
+
+async function readWithGaps(stream, key) {
+  const gaps = [];
+  const read = await all(stream.read({ key, from: 0, onGap: (gap) => gaps.push(gap) }));
+  return { offsets: read.map(({ offset }) => offset), gaps };
+}
+
+async function findings(rig) {
+  const found = [];
+  const watcher = { found: (one) => found.push(one), progress() {} };
+  await rig.audit().run(watcher, new AbortController().signal);
+  return found;
+}
+
+test('T25: a read by key fetches only its own blocks, and an idle stream then has no task', async () => {
+  const rig = await openHistory();
+
+  expect(await spansOf(rig)).toEqual([[0, 2 * SEGMENTS]]);
+  expect(await rig.costOfRead({ key: 'k7' })).toEqual(FAST_READ);
+  expect((await rig.costOfRead({ key: 'all', from: 4, limit: 2 })).texts).toEqual(['5', '7']);
+  await rig.pass(3 * HOUR_MS);
+  expect(await dueKinds(rig)).toEqual([]);
+});
+
+test('T25 O21: the search for the newest messages of a key uses the index', async () => {
+  const rig = await openHistory();
+
+  expect(await rig.costOfRead({ key: 'k7', newest: 1 })).toEqual(FAST_READ);
+});
+
+test('T25: a read by key of a super stream uses the index of its partition', async () => {
+  const rig = await openStream();
+  const orders = clientOf(rig.api).superStream('orders');
+  await orders.declare({ partitions: 1 });
+  for (const at of range(0, SEGMENTS + 1)) {
+    await rig.api.clock.advance(25 * HOUR_MS);
+    await orders.publish({ key: `k${at}`, text: `${at}` });
+  }
+  await rig.pass(MINUTE_MS);
+  const before = rig.objects.calls.get;
+  const read = await all(rig.coldClient().superStream('orders').read({ key: 'k7' }));
+
+  expect(read.map((one) => one.text())).toEqual(['7']);
+  expect(rig.objects.calls.get - before).toBe(INDEXED_GETS);
+});
+
+test('T25 A18: a read under a view token uses the index, and shows nothing of other keys', async () => {
+  const rig = await openHistory();
+  await requireTokens(rig.api);
+  const before = rig.objects.calls.get;
+  const headers = await bearer('view:*/s/k7');
+  const { text } = await rig.api.call('GET /v1/streams/s/messages?key=k7&from=0', { headers });
+
+  expect(JSON.parse(text).messages).toMatchObject([{ offset: 14, key: 'k7' }]);
+  expect(text).not.toContain('all');
+  expect(rig.objects.calls.get - before).toBe(INDEXED_GETS);
+});
+
+test('T25 U1: history from before the upgrade is indexed once a read by key lacks its index', async () => {
+  let version = 10;
+  const layout = { writable: async (needed) => needed <= version, state: async () => undefined };
+  const rig = await openHistory({}, { layout });
+  expect((await rig.costOfRead({ key: 'k7' })).gets).toBeGreaterThan(SEGMENTS);
+  await rig.pass(3 * HOUR_MS);
+  version = 11;
+  await rig.costOfRead();
+  await rig.pass(MINUTE_MS);
+  expect(rig.indexObjects()).toEqual([]);
+
+  let tasks = 0;
+  rig.table.watch(({ key }) => key.k.startsWith('D') && tasks++);
+  for (const key of ['k1', 'k2']) await all(rig.stream.read({ key }));
+  expect(tasks).toBe(1);
+  await rig.pass(MINUTE_MS);
+  expect(await rig.costOfRead({ key: 'k7' })).toEqual(FAST_READ);
+});
+
+test('T25: messages without keys cause no task and no index', async () => {
+  const rig = await openStream();
+  await rig.addSegments(SEGMENTS, () => [undefined]);
+  await rig.pass(MINUTE_MS);
+
+  expect([rig.large().length, rig.indexObjects()]).toEqual([SEGMENTS - 1, []]);
+});
+
+test.for(Object.keys(INDEX_DAMAGE))(
+  'T25: %s changes no result, and is built again without a publish',
+  async (name) => {
+    const rig = await openHistory();
+    await INDEX_DAMAGE[name](rig);
+
+    expect((await rig.costOfRead({ key: 'k7' })).texts).toEqual(FAST_READ.texts);
+    await rig.pass(MINUTE_MS);
+    expect(await rig.costOfRead({ key: 'k7' })).toEqual(FAST_READ);
+    await rig.pass(3 * HOUR_MS);
+    expect([rig.indexObjects().length, rig.api.errors]).toEqual([1, []]);
+  },
+);
+
+test('T25: a merge builds a lost index again, without a reader', async () => {
+  const rig = await openHistory();
+  await rig.objects.deleteMany(rig.indexObjects());
+  await rig.addSegments(8);
+  await rig.pass(MINUTE_MS);
+
+  expect(await spansOf(rig)).toEqual([
+    [0, 80],
+    [80, 96],
+  ]);
+  expect((await rig.costOfRead({ key: 'k9' })).gets).toBeLessThan(8);
+});
+
+const PIECE_DAMAGE = {
+  lost: (rig, name) => rig.objects.deleteMany([name]),
+  damaged: (rig, name) => corrupt(rig, name, 0.2),
+};
+
+test.for(Object.keys(PIECE_DAMAGE))(
+  'T25: indexing continues after a %s piece, which is read again once it is restored',
+  async (damage) => {
+    const rig = await openHistory();
+    const name = rig.large()[7];
+    const stored = await rig.objects.get(name);
+    await PIECE_DAMAGE[damage](rig, name);
+    await INDEX_DAMAGE['a missing list'](rig);
+    await rig.costOfRead({ key: 'k30', from: 20 });
+    await rig.pass(HOUR_MS);
+
+    expect(await spansOf(rig)).toEqual([[0, 2 * SEGMENTS]]);
+    expect(await dueKinds(rig)).not.toContain('keys');
+    const outcome = await readWithGaps(rig.cold(), 'k7').catch(({ code }) => ({ code }));
+    expect(outcome).toMatchObject(
+      damage === 'lost' ? { gaps: [{ requested: 14, lost: true }] } : { code: 'corrupt_data' },
+    );
+    await rig.objects.deleteMany([name]);
+    await rig.objects.put(name, stored);
+    const { texts, gets } = await rig.costOfRead({ key: 'k7' });
+    expect(texts).toEqual(FAST_READ.texts);
+    expect(gets).toBeLessThan(SEGMENTS / 2);
+  },
+);
+
+test('T25 O16: a match that is lost or dropped after indexing is reported as a gap', async () => {
+  const rig = await openHistory();
+  await rig.objects.deleteMany([rig.large()[7]]);
+  await rig.pass(HOUR_MS);
+
+  expect(await readWithGaps(rig.cold(), 'k7')).toEqual({
+    offsets: [],
+    gaps: [{ requested: 14, firstAvailable: 16, missing: 2, lost: true }],
+  });
+  await rig.stream.trim(21);
+  expect(await readWithGaps(rig.cold(), 'k10')).toMatchObject({
+    offsets: [],
+    gaps: [{ requested: 0, firstAvailable: 21 }],
+  });
+});
+
+test('T25: a replaced index is collected, and is no orphan meanwhile', async () => {
+  const rig = await openHistory();
+  await rig.addSegments(8);
+  await rig.pass(MINUTE_MS);
+  const orphans = (await findings(rig)).filter(({ what }) => what.includes('/k/'));
+
+  expect([await spansOf(rig), rig.indexObjects().length, orphans]).toEqual([[[0, 96]], 2, []]);
+  await rig.pass(6 * HOUR_MS);
+  expect([rig.indexObjects().length, await findings(rig)]).toEqual([1, []]);
+});
+
+test('T25: an index with dropped messages is not merged, and goes with the last of them', async () => {
+  const rig = await openHistory();
+  await rig.stream.trim(1);
+  await rig.addSegments(8);
+  await rig.pass(MINUTE_MS);
+  await rig.pass(3 * HOUR_MS);
+  expect(rig.indexObjects()).toHaveLength(2);
+
+  await rig.stream.trim(2 * SEGMENTS);
+  await rig.pass(3 * HOUR_MS);
+  expect(rig.indexObjects()).toHaveLength(1);
+});
+
+test('T25 T13: a deleted stream leaves no index', async () => {
+  const rig = await openHistory();
+  await rig.stream.delete();
+  await rig.pass(3 * HOUR_MS);
+
+  expect([rig.objects.names(), await rig.indexes()]).toEqual([[], []]);
+});
+
+test('T25 FD9: a repair forgets the indexes', async () => {
+  const rig = await openHistory();
+  await Array.fromAsync(rig.audit().repair());
+
+  expect(await rig.indexes()).toEqual([]);
+});
+
+test('T25: packing goes before indexing', async () => {
+  const rig = await openStream();
+  await rig.addSegments(SEGMENTS + 1);
+  const written = [];
+  rig.objects.watch(({ name, bytes }) => bytes && written.push(name));
+  await rig.pass(MINUTE_MS);
+
+  expect(written.filter(parseSegmentObjectName)).toHaveLength(SEGMENTS);
+  expect(written.findIndex(parseKeyIndexName)).toBe(SEGMENTS);
+});
