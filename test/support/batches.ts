@@ -23,11 +23,14 @@ export function batchOf(...bodies: readonly (string | Uint8Array)[]): Batch {
   };
 }
 
-/** One message per pair of body and headers. */
-export function batchWith(...messages: readonly (readonly [string, object | undefined])[]): Batch {
-  const records = messages.map(([body, headers]) => ({
+/** One message per body, with its headers and key. */
+export function batchWith(
+  ...messages: readonly (readonly [string, object | undefined, string?])[]
+): Batch {
+  const records = messages.map(([body, headers, key]) => ({
     body: new Uint8Array(Buffer.from(body)),
     contentType: 'text/plain; charset=utf-8',
+    ...(key && { key: new Uint8Array(Buffer.from(key)) }),
     ...(headers && { headers: new Uint8Array(Buffer.from(JSON.stringify(headers))) }),
   }));
   const bytes = records.reduce((sum, record) => sum + recordBytes(record), 0);

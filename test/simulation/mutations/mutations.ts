@@ -15,6 +15,7 @@ import { GROUP_MUTATIONS } from './group-mutations.ts';
 import { INCARNATION_MUTATIONS } from './incarnation-mutations.ts';
 import { JOURNAL_MUTATIONS } from './journal-mutations.ts';
 import { KEEPING_MUTATIONS } from './keeping-mutations.ts';
+import { KEY_INDEX_MUTATIONS } from './key-index-mutations.ts';
 import { MQTT_MUTATIONS } from './mqtt-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { ORDER_MUTATIONS } from './order-mutations.ts';
@@ -44,6 +45,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...PACKING_MUTATIONS,
   ...REPLAY_MUTATIONS,
   ...DRAFT_MUTATIONS,
+  ...KEY_INDEX_MUTATIONS,
   ...EXPIRY_MUTATIONS,
   ...PARTITION_CHANGE_MUTATIONS,
   ...RESTORE_MUTATIONS,

@@ -8,7 +8,7 @@ import { formatUlid } from '../../../lib/format/ulid.ts';
 import { canonicalText } from '../canonical-text.ts';
 import { checkConsumers } from './check-consumers.ts';
 import { checkDue } from './check-due.ts';
-import { checkDrafts } from './check-pieces.ts';
+import { checkDrafts, checkKeyIndexes } from './check-pieces.ts';
 import { checkSegments, retainedSegments } from './check-segments.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { LoggedCommit } from './true-log.ts';
@@ -26,6 +26,7 @@ export function checkIncarnation(incarnation: Incarnation, nowMs: number): void 
   checkReadable(incarnation, tail);
   checkSegments(incarnation, tail);
   checkDrafts(incarnation);
+  checkKeyIndexes(incarnation);
   checkPublishers(incarnation, tail);
   checkConsumers(incarnation);
   checkDue(incarnation, tail, nowMs);

@@ -108,4 +108,7 @@ function checkLive(incarnation: Incarnation, tail: Tail): void {
     (ulid) => !named.includes(ulid) && !drafted.includes(ulid),
   );
   demand(extraPieces.length === 0, 'PIECE_FOREVER', () => extraPieces.join());
+  const listed = (incarnation.keyIndexes ?? []).filter(({ end }) => end > tail.first).map(ulidText);
+  const extraIndexes = [...incarnation.keyIndexObjects].filter((ulid) => !listed.includes(ulid));
+  demand(extraIndexes.length === 0, 'KEY_INDEX_FOREVER', () => extraIndexes.join());
 }

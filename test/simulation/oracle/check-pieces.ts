@@ -44,6 +44,14 @@ export function checkDrafts(incarnation: Incarnation): void {
   }
 }
 
+/** A listed key index may be missing. It covers only sealed offsets, and overlaps no other. */
+export function checkKeyIndexes({ keyIndexes = [], sealedEnd = Infinity }: Incarnation): void {
+  for (const [at, { base, end }] of keyIndexes.entries()) {
+    const isApart = base >= (keyIndexes[at - 1]?.end ?? 0);
+    demand(isApart && end <= sealedEnd, 'KEY_INDEX_WRONG', () => `[${base}, ${end})`);
+  }
+}
+
 function checkPiece({ log }: Incarnation, piece: PlacedPiece, stored: StoredPiece): void {
   const { base, end } = piece;
   const what = () => `${formatUlid(piece.ulid)} [${base}, ${end})`;

@@ -3,14 +3,14 @@ import { type StreamId, streamId } from '../../../lib/core/log/ids.ts';
 
 export interface DueWork {
   /**
-   * c: cancelled ids, d: removal, o: consumers, r: drafts, s: segments, u: a super stream (the id is then that of the super
+   * c: cancelled ids, d: removal, k: key indexes, o: consumers, r: drafts, s: segments, u: a super stream (the id is then that of the super
    * stream).
    */
   readonly letter: string;
   readonly dueMs: number;
 }
 
-const ITEM = /^([0-9a-f]{12})([cdorsux])([0-9a-f]{32})$/;
+const ITEM = /^([0-9a-f]{12})([cdkorsux])([0-9a-f]{32})$/;
 
 export function parseDueKey(
   sortKey: string,

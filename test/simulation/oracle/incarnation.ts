@@ -35,6 +35,7 @@ export class Incarnation {
   readonly segments = new Map<number, SealedSegment>();
   /** Undefined without a list. */
   drafts: readonly PlacedPiece[] | undefined;
+  keyIndexes: readonly PlacedPiece[] | undefined;
   side: Side | undefined;
   revision: number | undefined;
   /** Every revision ever written. */
@@ -44,6 +45,7 @@ export class Incarnation {
   /** Chunk objects, and pieces of segments, by the text of their ids. */
   readonly objects = new Map<string, Uint8Array>();
   readonly pieces = new Map<string, StoredPiece>();
+  readonly keyIndexObjects = new Set<string>();
   /** Express items by id, and bundles by object name. */
   readonly expressItems = new Map<string, Uint8Array>();
   readonly bundles = new Map<string, ChunkObjectKey>();
@@ -81,6 +83,8 @@ export class Incarnation {
       ...[...this.expressItems.keys()].map((ulid) => `express item ${ulid}`),
       ...this.bundles.keys(),
       ...(this.drafts ? ['list of drafts'] : []),
+      ...(this.keyIndexes ? ['list of key indexes'] : []),
+      ...[...this.keyIndexObjects].map((ulid) => `key index ${ulid}`),
       ...(this.hasExpressCursor ? ['express cursor'] : []),
       ...[...this.heldObjects].map((ulid) => `held messages ${ulid}`),
       ...[...this.names].map((name) => `publisher name ${name}`),

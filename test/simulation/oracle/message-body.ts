@@ -14,16 +14,21 @@ export interface MessageId {
 /** The header that carries the deduplication value. */
 export const VALUE_HEADER = 'v';
 
-/** Each message with its value, if it has one. */
+export interface MessageParts {
+  readonly values?: readonly (string | undefined)[];
+  readonly keys?: readonly (string | undefined)[];
+}
+
+/** Each message with its value and key, if it has them. */
 export function batchOfCall(
   { call, append }: Omit<MessageId, 'index'>,
   count: number,
-  values: readonly (string | undefined)[] = [],
+  { values = [], keys = [] }: MessageParts,
 ): Batch {
   const messages = Array.from({ length: count }, (_, index) => {
     const value = values[index];
     const headers = value === undefined ? undefined : { [VALUE_HEADER]: value };
-    return [bodyOf({ call, append, index }), headers] as const;
+    return [bodyOf({ call, append, index }), headers, keys[index]] as const;
   });
   return batchWith(...messages);
 }

@@ -26,6 +26,7 @@ export type Request = Omit<Append, 'batch'> & {
   readonly count: number;
   /** Each message's deduplication value. */
   readonly values?: readonly (string | undefined)[];
+  readonly keys?: readonly (string | undefined)[];
   /**
    * Another client uses the same publisher name, so an id that is merely too low may be reported as a duplicate (SPEC
    * D12).
@@ -122,8 +123,8 @@ export class Oracle {
 
   begin(requests: readonly Request[]): PublishCall {
     const number = this.calls.length;
-    const appends = requests.map(({ count, values, hasRival = false, ...request }, index) => {
-      const batch = batchOfCall({ call: number, append: index }, count, values);
+    const appends = requests.map(({ count, values, keys, hasRival = false, ...request }, index) => {
+      const batch = batchOfCall({ call: number, append: index }, count, { values, keys });
       const append = { ...request, batch };
       const checked: CheckedAppend = {
         append,

@@ -1,5 +1,6 @@
 /** Mirrors the table and the bucket by incarnation, and reports the tails and incarnations that each step changed. */
 
+import { decodeListed } from '../../../lib/aws/segments/derived-list.ts';
 import { decodeDrafts } from '../../../lib/aws/segments/draft-list.ts';
 import { decodeSegment } from '../../../lib/aws/segments/segment-item.ts';
 import { bytesOf, mapOf, numberOf } from '../../../lib/aws/shared/attribute.ts';
@@ -10,7 +11,11 @@ import { decodeIndexItem } from '../../../lib/aws/streams/stream-index.ts';
 import { streamIdOf } from '../../../lib/aws/streams/stream-loader.ts';
 import { decodePublishers, decodeTail, type Tail } from '../../../lib/aws/streams/tail-item.ts';
 import { type StreamId, type StreamName, streamId } from '../../../lib/core/log/ids.ts';
-import { parseChunkObjectName, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
+import {
+  parseChunkObjectName,
+  parseKeyIndexName,
+  parseSegmentObjectName,
+} from '../../../lib/format/object-key.ts';
 import { formatUlid } from '../../../lib/format/ulid.ts';
 import { streamName } from '../../support/batches.ts';
 import type { ObjectChange } from '../memory-objects.ts';
@@ -43,6 +48,10 @@ const KINDS: { readonly [letter: string]: Apply } = {
     }
     if (sortKey === 'd') {
       incarnation.drafts = item && decodeDrafts(item, incarnation.streamId).drafts;
+      return;
+    }
+    if (sortKey === 'i') {
+      incarnation.keyIndexes = item && decodeListed(item, () => 'the key indexes');
       return;
     }
     if (sortKey === 'r' || sortKey === 'k') {
@@ -147,6 +156,13 @@ export class StoredStreams {
       const { heldObjects } = this.#touch(streamId(target));
       if (bytes === undefined) heldObjects.delete(held);
       else heldObjects.add(held);
+      return;
+    }
+    const index = parseKeyIndexName(name);
+    if (index !== undefined) {
+      const { keyIndexObjects } = this.#touch(index.streamId);
+      if (bytes === undefined) keyIndexObjects.delete(formatUlid(index.ulid));
+      else keyIndexObjects.add(formatUlid(index.ulid));
       return;
     }
     const key = parseSegmentObjectName(name);

@@ -27,6 +27,7 @@ import { DRAFT_SCENARIOS } from './draft-scenarios.ts';
 import { EXPIRY_SCENARIO } from './expiry-scenario.ts';
 import { EXPRESS_SCENARIOS } from './express-scenarios.ts';
 import { GROUP_SCENARIOS } from './group-scenarios.ts';
+import { KEY_INDEX_SCENARIOS } from './key-index-scenarios.ts';
 import {
   collect,
   evict,
@@ -198,6 +199,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...SEGMENT_SCENARIOS,
   REPLAY_SCENARIO,
   ...DRAFT_SCENARIOS,
+  ...KEY_INDEX_SCENARIOS,
   EXPIRY_SCENARIO,
   PARTITION_CHANGE_SCENARIO,
   RESTORE_SCENARIO,
