@@ -16,6 +16,7 @@ import { FAIR_ROWS } from './fair-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { GENERATION_ROWS } from './generation-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
+import { KEY_INDEX_ROWS } from './key-index-rows.ts';
 import { MQTT_ROWS } from './mqtt-rows.ts';
 import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
 import { OVERLOAD_ROWS } from './overload-rows.ts';
@@ -122,6 +123,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...FAIR_ROWS,
       ...DEDUPLICATED_ROWS,
       ...GENERATION_ROWS,
+      ...KEY_INDEX_ROWS,
       ...OVERLOAD_ROWS,
       ...REBUILD_ROWS,
       ...REPLAY_ROWS,

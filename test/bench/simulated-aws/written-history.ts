@@ -28,6 +28,8 @@ export interface HistoryShape {
   readonly segmentMessages?: number;
   readonly pieceMessages: number;
   readonly blockBytes: number;
+  /** Every 100,000 events have each key once. Otherwise the keys repeat with the bodies. */
+  readonly hasAllKeys?: boolean;
 }
 
 /** The shape that 0.5.0 gives single events. */
@@ -74,7 +76,8 @@ function eventOf(number: number, { bytes, noise = 0.3 }: HistoryShape) {
 
 /** All have the same size. */
 function distinctChunks(shape: HistoryShape, timeMs: number) {
-  return Array.from({ length: Math.ceil(DISTINCT_BYTES / shape.bytes) }, (_, number) => {
+  const length = shape.hasAllKeys ? KEYS : Math.ceil(DISTINCT_BYTES / shape.bytes);
+  return Array.from({ length }, (_, number) => {
     const records = encodeRecords([eventOf(number, shape)]);
     return { count: 1, timeMs, records, bytes: logicalBytes(records, 1), jsonChecked: true };
   });
