@@ -18,6 +18,11 @@ const HISTORIES: Record<string, Omit<HistoryShape, 'bytes'>> = {
     segmentMessages: 8_640,
     ...OLD_PIECES,
   },
+  'a year at one a second in pieces of 0.5.0': {
+    count: YEAR,
+    segmentMessages: 86_400,
+    ...OLD_PIECES,
+  },
 };
 
 /** `book()` of examples/ledger. */
@@ -32,6 +37,13 @@ async function command(stage, key: string) {
   });
   const seconds = (stage.clock.elapsedMs() - startMs) / 1_000;
   return { seconds, events, gets: stage.objects.calls.get - getsBefore };
+}
+
+async function traceSeconds(stage, key: string): Promise<number> {
+  const stream = createApiFunction(stage).client().stream('s');
+  const startMs = stage.clock.elapsedMs();
+  await runTicking(stage, () => Array.fromAsync(stream.trace({ key })));
+  return (stage.clock.elapsedMs() - startMs) / 1_000;
 }
 
 async function medianCommand(stage, newKey: () => string) {
@@ -61,6 +73,7 @@ async function measure(seed: number, shape: Omit<HistoryShape, 'bytes'>) {
   const indexes = await stage.run(awaitIndexes(stage));
   const own = await medianCommand(stage, () => `k${number()}`);
   const none = await medianCommand(stage, () => `new${number()}`);
+  const trace = await traceSeconds(stage, `k${number()}`);
   stage.figures();
   return {
     'command without an index s': unindexed.seconds,
@@ -68,6 +81,7 @@ async function measure(seed: number, shape: Omit<HistoryShape, 'bytes'>) {
     'its events': own.events,
     'its GETs': own.gets,
     'command of a new key s': none.seconds,
+    'trace s': trace,
     indexes: indexes.length,
     'index MB': indexes.reduce((sum, { bytes }) => sum + bytes, 0) / 1e6,
     'maintain s': stage.busySeconds('maintain'),

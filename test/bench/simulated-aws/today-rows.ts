@@ -23,7 +23,7 @@ function createLog(seed: number) {
   const stage = createStage(seed);
   const random = seededRandom(seed);
   const counts = new Map<string, number>();
-  const newKey = () => `a${Math.floor(random() * KEYS)}`;
+  const newKey = () => `k${KEYS + Math.floor(random() * KEYS)}`;
   const note = (key) => counts.set(key, (counts.get(key) ?? 0) + 1);
   const body = () => randomFillSync(Buffer.alloc(256, ' '), 0, 77);
   let published = 0;
@@ -168,7 +168,9 @@ const MEASURES = {
   },
   async '2.3 hours after a month at one a second, in pieces of 0.5.0'(log) {
     const month = { count: 30 * DAY_EVENTS, bytes: 256, segmentMessages: DAY_EVENTS };
-    await log.stage.run(writeHistory(log.stage, { ...month, ...OLD_PIECES }));
+    await log.stage.run(writeHistory(log.stage, { ...month, ...OLD_PIECES, hasAllKeys: true }));
+    // The first read by key has the history indexed.
+    await runTicking(log.stage, () => log.command(createApiFunction(log.stage).client()));
     await log.stage.run(log.publishAt(1, 8_280));
     return await coldCommands(log);
   },
