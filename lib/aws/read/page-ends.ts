@@ -2,11 +2,12 @@
  * Suggests where the next pages of packed history should end, so that a client can request them at once (SPEC LR23).
  * Any offsets are safe: a wrong one only costs the client another request.
  */
+
+import { PAGES_AHEAD_MAX, READ_LIMIT_MAX } from '../../core/log/limits.ts';
 import { publicBlocks, RUN_BYTES_MIN } from '../../format/segments/public-blocks.ts';
 import type { SegmentIndex } from '../../format/segments/segment-index.ts';
 import type { BlockRange } from '../../ports/log-store.ts';
 import { StoreError } from '../../ports/store-error.ts';
-import { PAGES_AHEAD_MAX, READ_LIMIT_MAX } from '../../wire/request-limits.ts';
 import type { AwsContext } from '../aws-context.ts';
 import type { PlacedPiece } from '../segments/segment-item.ts';
 import { findPiece } from './find-source.ts';

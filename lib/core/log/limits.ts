@@ -45,6 +45,9 @@ export const READ_LIMIT_DEFAULT = 1_000;
 /** Matches the publish limit. */
 export const READ_LIMIT_MAX = 10_000;
 
+/** The pages that one reader requests at once (SPEC LR23). */
+export const PAGES_AHEAD_MAX = 8;
+
 /** Half a second at 2 MB/s, the rate limit on long streamed responses. */
 export const READ_BYTES_DEFAULT = 1 * MIB;
 
