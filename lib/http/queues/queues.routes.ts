@@ -56,6 +56,7 @@ import {
   parsedBody,
   requireChanges,
   storedSpelling,
+  withoutReports,
 } from '../shared/control-body.ts';
 import { deleteQuery, listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
 import { validName } from '../shared/path-parameters.ts';
@@ -90,6 +91,8 @@ import {
 } from './queue.schemas.ts';
 
 const PATH = '/v1/queues/:queue';
+/** Unknown to the client of 0.5. */
+const NEWER_REPORTS: readonly string[] = ['failing_head'];
 const tag = 'Queues';
 const errors = [...STORE_ERRORS, 'invalid_name', 'queue_not_found'] as const;
 
@@ -122,7 +125,8 @@ export const queueRoutes: readonly Route[] = [
     body: parsedBody(
       queueSettings,
       { optional: true, example: { delivery_limit: 5 } },
-      (body) => body && accepted(parseQueueSettings(body.fields)).settings,
+      (body) =>
+        body && accepted(parseQueueSettings(withoutReports(body.fields, NEWER_REPORTS))).settings,
     ),
     response: upserted('queue', queueDescription),
     errors: [...STORE_ERRORS, ...SETTING_ERRORS, 'settings_mismatch', 'name_taken'],

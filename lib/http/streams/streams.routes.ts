@@ -1,7 +1,6 @@
 /** Routes that manage streams and their fencing tokens (SPEC P5, T17). */
 
 import * as z from 'zod';
-import type { Fields } from '../../core/log/field-table.ts';
 import { FENCING_TOKEN_BYTES_MAX } from '../../core/log/limits.ts';
 import { parseSettings } from '../../core/log/parse-settings.ts';
 import { listReadable } from '../../services/access/readable-lists.ts';
@@ -21,7 +20,13 @@ import { SETTING_ERRORS, STORE_ERRORS, STREAM_ERRORS } from '../openapi/operatio
 import type { Json } from '../schemas/lazy.ts';
 import { boundedText } from '../schemas/log-values.ts';
 import { serializeHolders, serializeRetention } from '../segments/segment.schemas.ts';
-import { accepted, jsonBody, parsedBody, requireChanges } from '../shared/control-body.ts';
+import {
+  accepted,
+  jsonBody,
+  parsedBody,
+  requireChanges,
+  withoutReports,
+} from '../shared/control-body.ts';
 import { deleteQuery, listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, noContent, upserted } from '../shared/route.ts';
@@ -33,15 +38,8 @@ import {
 } from './stream.schemas.ts';
 
 const PATH = '/v1/streams/:stream';
-/** The client of 0.4 does not know these fields of a description, so it sends them when it declares one again. */
+/** Unknown to the client of 0.4. */
 const NEWER_REPORTS: readonly string[] = ['restores', 'deletion'];
-
-function withoutReports(fields: Fields): Fields {
-  const settings = Object.entries(fields).filter(
-    ([name, value]) => !NEWER_REPORTS.includes(name) || typeof value !== 'object',
-  );
-  return Object.fromEntries(settings);
-}
 
 export const streamRoutes: readonly Route[] = [
   defineRoute({
@@ -75,7 +73,8 @@ export const streamRoutes: readonly Route[] = [
     body: parsedBody(
       streamSettings,
       { optional: true, example: { max_age: '7D' } },
-      (body) => body && accepted(parseSettings(withoutReports(body.fields))).settings,
+      (body) =>
+        body && accepted(parseSettings(withoutReports(body.fields, NEWER_REPORTS))).settings,
     ),
     response: upserted('stream', streamDescription),
     errors: [...STREAM_ERRORS, ...SETTING_ERRORS, 'settings_mismatch', 'name_taken'],
