@@ -4,9 +4,10 @@ import { copyFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { draftListKey } from '../../../lib/aws/shared/table-key.ts';
+import { loadKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
+import { draftListKey, keyIndexListKey } from '../../../lib/aws/shared/table-key.ts';
 import { connect } from '../../../lib/client/connect.ts';
-import { segmentPrefix } from '../../../lib/format/object-key.ts';
+import { keyIndexPrefix, segmentPrefix } from '../../../lib/format/object-key.ts';
 import { buildFunctions } from '../../../scripts/build-functions.ts';
 import { loadQuakes, parseQuake } from '../../demo/quakes.ts';
 import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
@@ -16,6 +17,8 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const EVENTS_PER_RUN = 500;
 const KEY = 'Nevada';
+const SEALED_SEGMENTS = 12;
+const SEGMENT_EVENTS = 40;
 const CONTEXT = { awsRequestId: 'test', getRemainingTimeInMillis: () => 55_000 };
 
 /** Every call of `start` loads an instance with empty caches. */
@@ -45,6 +48,13 @@ async function deploy({ bucket, table }, outdir) {
   };
 }
 
+async function loadEvents() {
+  const quakes = await loadQuakes();
+  return range(0, 2 * quakes.count)
+    .map((offset) => quakes.body(offset))
+    .map((text) => ({ key: parseQuake(text).place.split(', ').at(-1), text }));
+}
+
 async function costOfRead(stream, selection) {
   let gets = 0;
   const count = ({ request }) => {
@@ -63,10 +73,7 @@ test('T24: a rebuild and a key’s history take a tenth of the requests, and nee
   using folder = temporaryFolder();
   const { maintain, coldStream } = await deploy(store, folder.path);
   const { table, objects } = store.connect();
-  const quakes = await loadQuakes();
-  const sent = range(0, 2 * quakes.count)
-    .map((offset) => quakes.body(offset))
-    .map((text) => ({ key: parseQuake(text).place.split(', ').at(-1), text }));
+  const sent = await loadEvents();
   const stream = await coldStream();
   const { stream_id: streamId } = await stream.declare({});
   for (const [offset, event] of sent.entries()) {
@@ -92,4 +99,56 @@ test('T24: a rebuild and a key’s history take a tenth of the requests, and nee
   expect(await readBoth()).toBeLessThan(sent.length / 10);
   await table.delete({ key: draftListKey(streamId) }, 'hint');
   expect(await readBoth()).toBeGreaterThanOrEqual(sent.length);
+}, 600_000);
+
+test('T25: a key’s packed history takes fewer requests than there are pieces, and needs no index', async () => {
+  await using store = await createAwsStore();
+  using folder = temporaryFolder();
+  const { maintain, coldStream } = await deploy(store, folder.path);
+  const { table, objects } = store.connect();
+  const events = await loadEvents();
+  const stream = await coldStream();
+  const { stream_id: streamId } = await stream.declare({
+    segment_max_bytes: SEGMENT_EVENTS * events[0].text.length,
+  });
+  const sent = [];
+  // It ends with the first event of a segment, so that all others are packed.
+  for (const event of events) {
+    await stream.publish(event);
+    sent.push(event);
+    if (sent.length < (SEALED_SEGMENTS - 2) * SEGMENT_EVENTS) continue;
+    if ((await Array.fromAsync(stream.segments())).length > SEALED_SEGMENTS) break;
+  }
+  const history = Map.groupBy(sent, ({ key }) => key)
+    .values()
+    .find(({ length }) => length === 3);
+
+  async function maintainUntilIndexed() {
+    const step = async () => {
+      await maintain();
+      const { indexes } = await loadKeyIndexes(table, streamId);
+      expect(indexes).toMatchObject([{ base: 0, end: sent.length - 1 }]);
+    };
+    await vi.waitFor(step, { timeout: 120_000, interval: 2_000 });
+  }
+  /** Returns the requests of the read by key. */
+  async function readBoth() {
+    const byKey = await costOfRead(await coldStream(), { key: history[0].key });
+    const rebuild = await costOfRead(await coldStream(), {});
+    expect(byKey.events).toEqual(history);
+    expect(rebuild.events).toEqual(sent);
+    expect(Math.max(byKey.gets, rebuild.gets)).toBeLessThan(sent.length / 10);
+    return byKey.gets;
+  }
+  /** The head, the bucket, and a block for each event. */
+  const indexedGets = 2 + history.length;
+
+  await maintainUntilIndexed();
+  expect(await readBoth()).toBeLessThanOrEqual(indexedGets);
+  await objects.deleteMany((await objects.list({ prefix: keyIndexPrefix(streamId) })).names);
+  for (const key of [keyIndexListKey(streamId), draftListKey(streamId)])
+    await table.delete({ key }, 'hint');
+  expect(await readBoth()).toBeGreaterThanOrEqual(SEALED_SEGMENTS);
+  await maintainUntilIndexed();
+  expect(await readBoth()).toBeLessThanOrEqual(indexedGets);
 }, 600_000);

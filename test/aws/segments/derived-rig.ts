@@ -62,6 +62,7 @@ export async function openStream(settings = {}, options = {}) {
     sent,
     cold,
     coldClient,
+    context,
     audit: () => createAwsAudit(context()),
     publish,
     /** Each publish opens a segment. The last one stays active. */

@@ -1,8 +1,11 @@
 /** Key indexes (PROTOCOL R40), with the real limits. drafts.test.ts compares random histories with a full scan. */
 import { expect, test } from 'vitest';
 import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
+import { loadKeyIndexes, saveKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
 import { parseKeyIndexName, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
-import { all, clientOf } from '../../support/client/client-api.ts';
+import { StoreError } from '../../../lib/ports/store-error.ts';
+import { createApi } from '../../support/api.ts';
+import { all, clientOf, offsets, take } from '../../support/client/client-api.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { bearer, requireTokens } from '../../support/tokens.ts';
 import { corrupt, HOUR_MS, INDEX_DAMAGE, MINUTE_MS, openStream } from './derived-rig.ts';
@@ -55,6 +58,67 @@ test('T25 O21: the search for the newest messages of a key uses the index', asyn
   const rig = await openHistory();
 
   expect(await rig.costOfRead({ key: 'k7', newest: 1 })).toEqual(FAST_READ);
+});
+
+test('T25 S21: a trace by key uses the index', async () => {
+  const rig = await openHistory();
+  const before = rig.objects.calls.get;
+  const traces = await all(rig.cold().trace({ key: 'k7' }));
+
+  expect(traces.map(({ message }) => message.offset)).toEqual([14]);
+  expect(rig.objects.calls.get - before).toBe(FAST_READ.gets);
+});
+
+test('T25: a follower of a key catches up through the index', async () => {
+  const rig = await openHistory();
+  const before = rig.objects.calls.get;
+  const following = rig.cold().follow({ key: 'k7', from: 0 })[Symbol.asyncIterator]();
+  const read = await take(following, 1);
+  await following.return();
+
+  expect(offsets(read)).toEqual([14]);
+  expect(rig.objects.calls.get - before).toBeLessThanOrEqual(FAST_READ.gets);
+});
+
+test('T25: a key with more blocks than a round fetches loses none', async () => {
+  const rig = await openHistory();
+  const { texts } = await rig.costOfRead({ key: 'all', limit: 100 });
+
+  expect(texts).toEqual(range(0, SEGMENTS + 1).map((at) => `${2 * at + 1}`));
+});
+
+test('T25: a read by key can start, and a page can end, at any offset of a piece with many blocks', async () => {
+  const rig = await openStream();
+  await rig.addSegments(8);
+  await rig.api.clock.advance(25 * HOUR_MS);
+  // A block holds about three of them. Some blocks lack the key, and others have it several times.
+  const keys = [...'aabaaabbbbbbbbabaaaabbbbbbbba'];
+  await rig.stream.publish(keys.map((key) => ({ key, text: 'x'.repeat(40_000) })));
+  await rig.addSegments(1);
+  await rig.pass(MINUTE_MS);
+  const [first, end] = [16, 16 + keys.length];
+  expect(await spansOf(rig)).toEqual([[0, end]]);
+
+  for (const from of range(first, end)) {
+    const expected = range(from, end).filter((offset) => keys[offset - first] === 'a');
+    const pageBytes = from % 2 === 0 ? 1 : 200_000;
+    expect(offsets(await all(rig.stream.read({ key: 'a', from, pageBytes })))).toEqual(expected);
+  }
+});
+
+test('T25: a read by key scans the pieces between two indexes', async () => {
+  const rig = await openHistory();
+  // Neither an index with dropped messages nor a much larger one is merged.
+  await rig.stream.trim(1);
+  for (const others of [300, 0]) {
+    await rig.addSegments(8, () => [...range(0, others).map(String), 'middle']);
+    await rig.pass(MINUTE_MS);
+  }
+  const list = await loadKeyIndexes(rig.table, rig.streamId);
+  expect(list.indexes).toHaveLength(3);
+  await saveKeyIndexes(rig.context(), list, list.indexes.toSpliced(1, 1));
+
+  expect((await rig.costOfRead({ key: 'middle', from: 1 })).texts).toHaveLength(16);
 });
 
 test('T25: a read by key of a super stream uses the index of its partition', async () => {
@@ -183,6 +247,31 @@ test('T25 O16: a match that is lost or dropped after indexing is reported as a g
     offsets: [],
     gaps: [{ requested: 0, firstAvailable: 21 }],
   });
+});
+
+test('T25 FD2: a match in a block that is damaged after indexing is an error, and a gap once it is skipped', async () => {
+  const rig = await openHistory();
+  await corrupt(rig, rig.large()[7], 0.2);
+  await expect(readWithGaps(rig.cold(), 'k7')).rejects.toMatchObject({ code: 'corrupt_data' });
+
+  await rig.audit().run({ found() {}, progress() {}, skipped() {} }, new AbortController().signal);
+  expect((await readWithGaps(rig.cold(), 'k7')).gaps).toMatchObject([
+    { requested: 14, missing: 2 },
+  ]);
+});
+
+test('T25: a step that cannot reach the bucket lists nothing, and the next run indexes its pieces', async () => {
+  const rig = await openHistory();
+  await rig.addSegments(8);
+  const outage = new StoreError('S3 is down', { kind: 'unavailable', sideEffects: 'none' });
+  const objects = { ...rig.objects, getRange: () => Promise.reject(outage) };
+  const startMs = rig.api.clock.nowMs() + MINUTE_MS;
+  await createApi({ store: 'aws', aws: { table: rig.table, objects }, startMs }).maintain();
+  expect(await spansOf(rig)).toEqual([[0, 80]]);
+
+  await rig.pass(10 * MINUTE_MS);
+  expect(await spansOf(rig)).toEqual([[0, 96]]);
+  expect(await rig.costOfRead({ key: 'k30' })).toEqual({ ...FAST_READ, texts: ['60'] });
 });
 
 test('T25: a replaced index is collected, and is no orphan meanwhile', async () => {
