@@ -3,7 +3,11 @@ import { crc32, zstdCompressSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
 import { BlockBuilder } from '../../lib/format/segments/block-builder.ts';
-import { decodeSegmentBlock, type SegmentChunk } from '../../lib/format/segments/segment-block.ts';
+import {
+  decodeBlockAt,
+  decodeSegmentBlock,
+  type SegmentChunk,
+} from '../../lib/format/segments/segment-block.ts';
 import { encodeSegmentIndex, type SegmentBlock } from '../../lib/format/segments/segment-index.ts';
 import { varintBytes, writeVarint } from '../../lib/wire/varint.ts';
 import { batchOf } from '../support/batches.ts';
@@ -94,6 +98,13 @@ describe('a segment object', () => {
 });
 
 describe('a block', () => {
+  test.each(SAMPLES)('is rejected in the place of another offset, stored %s', (_how, sample) => {
+    const { encoded, block } = sample;
+
+    expect(decodeBlockAt(encoded, block.base)[0]?.base).toBe(block.base);
+    expect(() => decodeBlockAt(encoded, block.base + 1)).toThrow(CorruptChunk);
+  });
+
   test.each(SAMPLES)('is rejected with any one byte changed, stored %s', (_how, sample) => {
     const { encoded, block } = sample;
     for (let position = 0; position < encoded.length; position++) {

@@ -2,7 +2,11 @@
 import { expect, test } from 'vitest';
 import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
 import { loadKeyIndexes, saveKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
-import { parseKeyIndexName, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
+import {
+  parseChunkObjectName,
+  parseKeyIndexName,
+  parseSegmentObjectName,
+} from '../../../lib/format/object-key.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { createApi } from '../../support/api.ts';
 import { all, clientOf, offsets, take } from '../../support/client/client-api.ts';
@@ -91,9 +95,9 @@ test('T25: a read by key can start, and a page can end, at any offset of a piece
   const rig = await openStream();
   await rig.addSegments(8);
   await rig.api.clock.advance(25 * HOUR_MS);
-  // A block holds about three of them. Some blocks lack the key, and others have it several times.
+  // A block holds a few of them. Some blocks lack the key, and others have it several times.
   const keys = [...'aabaaabbbbbbbbabaaaabbbbbbbba'];
-  await rig.stream.publish(keys.map((key) => ({ key, text: 'x'.repeat(40_000) })));
+  for (const key of keys) await rig.stream.publish({ key, text: 'x'.repeat(40_000) });
   await rig.addSegments(1);
   await rig.pass(MINUTE_MS);
   const [first, end] = [16, 16 + keys.length];
@@ -104,6 +108,35 @@ test('T25: a read by key can start, and a page can end, at any offset of a piece
     const pageBytes = from % 2 === 0 ? 1 : 200_000;
     expect(offsets(await all(rig.stream.read({ key: 'a', from, pageBytes })))).toEqual(expected);
   }
+  // The head, the bucket, three runs of adjacent blocks, and the active segment.
+  expect((await rig.costOfRead({ key: 'a', from: 0 })).gets).toBe(6);
+});
+
+test('T25: a read by key continues after the blocks of a colliding key have used up a round', async () => {
+  const rig = await openStream();
+  await rig.addSegments(8);
+  // Both keys have the same CRC-32.
+  for (const _ of range(0, 36))
+    await rig.stream.publish({ key: 'plumless', text: 'x'.repeat(1_000_000) });
+  await rig.publish(1, () => ['buckeroo']);
+  await rig.addSegments(1);
+  await rig.pass(MINUTE_MS);
+
+  expect(await spansOf(rig)).toEqual([[0, 53]]);
+  expect((await readWithGaps(rig.cold(), 'buckeroo')).offsets).toEqual([52]);
+});
+
+test('T25: no index spans a segment that cannot be packed, and its loss is reported', async () => {
+  const rig = await openStream();
+  await rig.addSegments(21);
+  await rig.objects.deleteMany([rig.objects.names().filter(parseChunkObjectName)[10]]);
+  await rig.pass(HOUR_MS);
+
+  expect(await spansOf(rig)).toEqual([
+    [0, 20],
+    [22, 40],
+  ]);
+  expect((await readWithGaps(rig.cold(), 'k10')).gaps).toMatchObject([{ requested: 20 }]);
 });
 
 test('T25: a read by key scans the pieces between two indexes', async () => {
@@ -242,6 +275,7 @@ test('T25 O16: a match that is lost or dropped after indexing is reported as a g
     offsets: [],
     gaps: [{ requested: 14, firstAvailable: 16, missing: 2, lost: true }],
   });
+  expect(await readWithGaps(rig.cold(), 'k8')).toEqual({ offsets: [16], gaps: [] });
   await rig.stream.trim(21);
   expect(await readWithGaps(rig.cold(), 'k10')).toMatchObject({
     offsets: [],
