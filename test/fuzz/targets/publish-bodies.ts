@@ -86,7 +86,7 @@ function checkReads(chunk: StoredChunk, chance: Chance): void {
 
   const [next, progress] = [at(7 + chunk.count), { covered: 7, count: 0, bytes: 0 }];
   const event = { kind: 'batch', progress, chunks: [chunk], next, tail: next } as const;
-  const text = textOf(Buffer.concat(toPieces(encodeEvent(event, { streamId: 'id' }, { base64 }))));
+  const text = textOf(Buffer.concat(toPieces(encodeEvent(event, { sourceId: 'id' }, { base64 }))));
   const data = /^id: 7,0,0,id\nevent: batch\ndata: ([^\r\n]+)\n\n$/.exec(text)?.[1];
   assert.equal(JSON.parse(data ?? '').messages.length, chunk.count);
 }
