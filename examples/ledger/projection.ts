@@ -61,7 +61,7 @@ export function projectionOfGroup<State>(name: string): Promise<Projection<State
 
 /** Rejects if the group would leave events out of its model. */
 async function checkGroup(name: string): Promise<void> {
-  const group = await accounts.group(name).describe();
+  const group = await accounts.group(name).info();
   const { settings, partitions = [group], ready, inflight, deferred, dead } = group;
   if (settings?.['on_failure'] !== 'hold')
     throw new Error(
