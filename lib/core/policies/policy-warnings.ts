@@ -87,16 +87,27 @@ function isMeantForStreams({ apply_to: applyTo, definition }: Policy): boolean {
     .some((name) => name in STREAM_FIELDS && !(name in QUEUE_FIELDS));
 }
 
+/** The construct calls this on Node 20, which lacks `Map.groupBy`. */
+function streamsByPolicy(
+  streams: readonly PlannedStream[],
+): ReadonlyMap<string | undefined, readonly PlannedStream[]> {
+  const byPolicy = new Map<string | undefined, PlannedStream[]>();
+  for (const stream of streams) {
+    const source = Object.values(stream.settings.policy ?? {})[0]?.source;
+    const governed = byPolicy.get(source) ?? [];
+    governed.push(stream);
+    byPolicy.set(source, governed);
+  }
+  return byPolicy;
+}
+
 /** Yields after each stream. */
 export function* definitionWarnings(
   { policies }: Definitions,
   streams: readonly PlannedStream[],
 ): Generator<void, SettingWarning[]> {
   const warnings: SettingWarning[] = [];
-  const byPolicy = Map.groupBy(
-    streams,
-    ({ settings }) => Object.values(settings.policy ?? {})[0]?.source,
-  );
+  const byPolicy = streamsByPolicy(streams);
   for (const policy of policies) {
     const found = yield* policyWarnings(policy, byPolicy.get(`policy:${policy.name}`) ?? []);
     for (const { code, field, message } of found)
