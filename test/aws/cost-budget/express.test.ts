@@ -55,8 +55,11 @@ test.each([
       // The check also reads how far the stream is flushed.
       [units.tailRead, draftTasks],
       [units.maintenancePass, 1],
-      // The second pass does not read the tombstones.
-      [{ ...units.maintenancePass, readUnits: units.maintenancePass.readUnits - 1 }, 1],
+      // Later passes do not read the tombstones. One follows the flush, and one the check for drafts.
+      [
+        { ...units.maintenancePass, readUnits: units.maintenancePass.readUnits - 1 },
+        1 + draftTasks,
+      ],
     ]);
     expect({ puts: put - 1, gets: get, writeUnits: sum('writeUnits') }).toEqual(exact);
     const itemReads = (sum('readUnits') - readUnits) / units.expressRead.readUnits;
