@@ -53,7 +53,7 @@ export interface PageQuery extends ReadFilterOptions {
   readonly from: number | string | undefined;
   /** From earlier pages. A mismatch fails with `stream_recreated`. */
   readonly streamId: string | undefined;
-  /** What `from` and `commit` belong to. */
+  /** The source id to which the offsets in `from` and `commit` belong. */
   readonly sourceId?: string | undefined;
   /** Goes back to a restore point, although `onFuture` is `error`. */
   readonly followsRestore?: boolean;

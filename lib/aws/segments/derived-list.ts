@@ -31,7 +31,7 @@ export function decodeListed(item: Item, label: () => string): readonly PlacedPi
 
 interface ListChange {
   readonly key: ItemKey;
-  /** Of the item that was read. */
+  /** The version that the item had when it was read. */
   readonly version: Attribute | undefined;
   readonly listed: readonly PlacedPiece[];
   readonly attributes?: Item;

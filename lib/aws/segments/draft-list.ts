@@ -21,7 +21,7 @@ export interface DraftRange {
 export interface DraftState {
   /** In offset order. There can be gaps between them. */
   readonly drafts: readonly PlacedPiece[];
-  /** Everything below is drafted, is to be redone, or was passed over. */
+  /** Every offset below this is in a draft or in `redo`, or gets no draft. */
   readonly end: number;
   /** The ranges of drafts that were found missing or damaged. */
   readonly redo: readonly DraftRange[];

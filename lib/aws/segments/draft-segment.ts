@@ -24,7 +24,7 @@ import { areSmall, DRAFT_OBJECTS_MIN, scheduleDraft, takesDrafts } from './draft
 import { recordedPackedEnd } from './pack-segments.ts';
 import type { PlacedPiece } from './segment-item.ts';
 
-/** Of the chunks that one step reads. */
+/** Limits the total size of the chunks that one step reads. */
 const STEP_BYTES_MAX = 4 * 1024 * 1024;
 /** Larger drafts are not merged, because every replaced one is billed as a noncurrent version. */
 const MERGED_BYTES_MAX = 2 * 1024 * 1024;
@@ -95,7 +95,7 @@ async function readyRefs(
 }
 
 interface Step extends DraftState {
-  /** The end of the refs that are now drafted or passed over. Undefined if they must be tried again. */
+  /** The end of the refs that are now drafted or skipped. Undefined if they must be tried again. */
   readonly reached?: number | undefined;
 }
 

@@ -158,7 +158,7 @@ async function ownerArguments({ client }: Context, options: DevOptions): Promise
   if (source === undefined) return options;
   const [, stream, group] = /^(.+)\/([^/]+)$/s.exec(source) ?? [];
   const kind = await kindOf(client, source);
-  // Of several handlers, only some may have a super stream.
+  // With several handlers, some may use a super stream and others a plain stream.
   const isOneOfSeveral = options.label !== undefined;
   if (stream !== undefined && kind !== 'queue') {
     const superStream =

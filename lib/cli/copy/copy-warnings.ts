@@ -1,4 +1,4 @@
-/** What a copy warns of before it writes (SPEC CP7). */
+/** The warnings that a copy prints before it writes (SPEC CP7). */
 import type { Stream, StreamInfo } from '../../client/connect.ts';
 import type { PublisherInfo } from '../../client/stream.ts';
 import { quote } from '../../core/quote.ts';

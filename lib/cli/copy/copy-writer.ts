@@ -23,7 +23,7 @@ interface WriterOptions {
   readonly warn: (message: string) => void;
 }
 
-/** The record that holds the highest source offset which is known to be stored or passed over. */
+/** The record that holds the highest source offset that is known to be copied or not selected. */
 interface LatestRecord {
   readonly partition: number;
   readonly publisher: string;

@@ -1,6 +1,7 @@
 /**
  * A copy keeps its progress in the destination's publisher records, which are committed with the messages (SPEC CP2).
- * A publishing id is a source offset, stored or passed over. The epoch is the first offset of a request, below which every partition is complete.
+ * A publishing id is the source offset of a message that was copied or not selected.
+ * The epoch is the first offset of a request, below which every partition is complete.
  */
 import { createHash } from 'node:crypto';
 import type { ReadOptions } from '../../client/read.ts';

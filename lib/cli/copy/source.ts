@@ -21,7 +21,7 @@ const ORIGIN_CODES: readonly string[] = [
 interface SourceOptions {
   readonly origin: Origin;
   readonly selection: Selection & { readonly from: number };
-  /** Of earlier runs. A copy with a limit starts below it, to count. */
+  /** The progress of earlier runs. A copy with a limit starts below it, to count their messages. */
   readonly reached: Reached;
   readonly follow: boolean;
   readonly signal: AbortSignal;
