@@ -37,7 +37,8 @@ provider:
 custom:
   stages: ${file(infra/stages.yml)}
   settings:
-    memory_mb: ${self:custom.stages.${sls:stage}.memory_mb, self:custom.stages.default.memory_mb}
+    memory_mb: ${param:memory_mb, self:custom.stages.${sls:stage}.memory_mb, self:custom.stages.default.memory_mb}
+    maintain_memory_mb: ${param:maintain_memory_mb, self:custom.stages.${sls:stage}.maintain_memory_mb, self:custom.stages.default.maintain_memory_mb, 1769}
     function_wait_max: ${self:custom.stages.${sls:stage}.function_wait_max, self:custom.stages.default.function_wait_max}
     function_follow_max: ${self:custom.stages.${sls:stage}.function_follow_max, self:custom.stages.default.function_follow_max}
     dashboard: ${param:dashboard, self:custom.stages.${sls:stage}.dashboard, self:custom.stages.default.dashboard}

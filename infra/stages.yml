@@ -2,6 +2,8 @@
 
 default:
   memory_mb: 1024
+  # One whole core, because CPU time limits packing.
+  maintain_memory_mb: 1769
   function_wait_max: 5s
   function_follow_max: 55s
   http_api: disabled

@@ -2,6 +2,7 @@
  * Applies the stage settings for a VPC, a KMS key and a permissions boundary to a packaged template. Resources are
  * selected by type, so that optional functions are covered too.
  */
+import { MEMORY_MB_MAX, MEMORY_MB_MIN } from '../core/function-memory.ts';
 import { capacityWarning, parseAutoExpress } from '../core/log/auto-express-setting.ts';
 import { quote } from '../core/quote.ts';
 
@@ -58,11 +59,17 @@ export function parseAccountSettings(
 
 /** Otherwise CloudFormation, or the functions, would reject these only during the deployment. */
 export function checkCostSettings(stage: object, error: (reason: string) => Error): void {
-  const { auto_express, push_memory_mb: mb, table_read_units, table_write_units } = Object(stage);
+  const { auto_express, table_read_units, table_write_units } = Object(stage);
   const auto = parseAutoExpress('the stage setting auto_express', String(auto_express));
   if (auto.kind === 'reject') throw error(auto.reason);
-  if (!/^\d+$/.test(mb) || mb < 256 || mb > 10_240)
-    throw error('the stage setting push_memory_mb must be a whole number from 256 to 10240');
+  const values = new Map<string, unknown>(Object.entries(stage));
+  for (const [name, min] of Object.entries(MEMORY_MB_MIN)) {
+    const mb = String(values.get(name));
+    if (!/^\d+$/.test(mb) || Number(mb) < min || Number(mb) > MEMORY_MB_MAX)
+      throw error(
+        `the stage setting ${name} must be a whole number from ${min} to ${MEMORY_MB_MAX}`,
+      );
+  }
   if (!/^(?:0 0|[1-9]\d* [1-9]\d*)$/.test(`${table_read_units} ${table_write_units}`))
     throw error(
       'set table_read_units and table_write_units both to whole numbers above 0, or both to 0',

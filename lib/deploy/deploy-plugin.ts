@@ -16,6 +16,7 @@ import { Account } from '../cli/stage/account.ts';
 import { concurrency, leftovers } from '../cli/stage/account-checks.ts';
 import { check, passed, Stage } from '../cli/stage/stage.ts';
 import { BACKLOG_PATTERNS } from '../config/flags.ts';
+import { memoryAdvice } from '../core/function-memory.ts';
 import { INVOCATIONS_PATTERN, quotaAdvice } from '../core/push/invocations.ts';
 import { parseList } from '../http/push/allowed-targets.ts';
 import { createPrometheusMeter } from '../http/system/prometheus-meter.ts';
@@ -90,7 +91,7 @@ export class DeployPlugin {
     'before:deploy:function:deploy': () => this.#check(),
     'after:deploy:deploy': () => this.#protect(),
     'after:deploy:finalize': () => this.#upgrade(),
-    error: () => this.#explainFailure(),
+    error: (error: unknown) => this.#explainFailure(error),
   };
 
   constructor(serverless: Serverless, options: Options, output: Output) {
@@ -187,7 +188,9 @@ export class DeployPlugin {
   }
 
   /** osls stops at the first failed resource, before the outcome of the rollback is known. */
-  #explainFailure(): void {
+  #explainFailure(error: unknown): void {
+    const advice = memoryAdvice(String(error), this.#serverless.service.custom.settings);
+    if (advice !== undefined) this.#output.log.notice(`The deployment failed because ${advice}.`);
     if (!this.#isCreating) return;
     const aws = this.#serverless.getProvider('aws');
     this.#output.log.notice(

@@ -5,6 +5,7 @@ import { homedir } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parse } from 'yaml';
 import { signedFetch } from '../../client/aws.ts';
+import { memoryAdvice } from '../../core/function-memory.ts';
 import { describeError, interruptSignal } from '../../programs/command.ts';
 import { CHECKS } from '../../programs/smoke/checks.ts';
 import { Target } from '../../programs/smoke/target.ts';
@@ -48,6 +49,11 @@ export interface QualifyOptions {
   readonly yes?: boolean;
 }
 
+interface Packaged {
+  readonly files: Files;
+  readonly settings: object;
+}
+
 const ACCOUNT_CHECKS = ['concurrency', 'function URLs'];
 /** ARNs, addresses, account and network ids, access keys, and anything as long as a secret key. */
 const PRIVATE =
@@ -72,13 +78,14 @@ export async function qualify(
   const param = { ...options.param, push_invocations: String(invocations) };
   context.warn(`packaging the functions, with push_invocations at ${invocations}`);
   const files = await packageStage(stage, { ...options, param, stage: like });
+  const settings = settingsOf({ ...options, stage: like });
   context.warn(
     `this creates the stack ${name} (Varve's functions, an echo function, IAM roles, a table, a bucket, schedules, logs and alarms), a parameter and the bucket ${codeBucket(stage)} ${endpoint ? `on the emulator ${endpoint}` : `in account ${accountId} in ${region}, at AWS's usual prices`}, and removes them afterwards`,
   );
   await context.confirm('Continue?', options.yes);
   // Fails now rather than after the run.
   writeFileSync(out, '', { flag: 'a' });
-  const run = new Qualification(context, stage, files);
+  const run = new Qualification(context, stage, { files, settings });
   const started = new Date().toISOString();
   await run.complete(long);
   const { checks, figures, errors, signal } = run;
@@ -136,11 +143,13 @@ class Qualification {
   readonly #context: Context;
   readonly #stage: Stage;
   readonly #files: Files;
+  readonly #settings: object;
 
-  constructor(context: Context, stage: Stage, files: Files) {
+  constructor(context: Context, stage: Stage, { files, settings }: Packaged) {
     this.#context = context;
     this.#stage = stage;
     this.#files = files;
+    this.#settings = settings;
   }
 
   async complete(isLong: boolean): Promise<void> {
@@ -159,14 +168,11 @@ class Qualification {
       this.#add('deployment', passed('the API responds'));
       await this.#try(target, isLong);
     } catch (error) {
-      if (!this.signal.aborted)
-        this.#add(
-          'deployment',
-          failed(
-            describeError(error),
-            'see "Permissions of qualify" in docs/reference/stage-checks.md',
-          ),
-        );
+      const reason = describeError(error);
+      const fix =
+        memoryAdvice(reason, this.#settings) ??
+        'see "Permissions of qualify" in docs/reference/stage-checks.md';
+      if (!this.signal.aborted) this.#add('deployment', failed(reason, fix));
     }
     if (!this.signal.aborted) this.#add('logs', await check('logs', () => this.#readErrors()));
     this.#context.warn(`removing ${stage.name}, which takes some minutes`);

@@ -11,6 +11,7 @@ import process from 'node:process';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { BACKLOG_PATTERNS } from '../../config/flags.ts';
+import { MEMORY_MB_MAX, MEMORY_MB_MIN, type MemorySetting } from '../../core/function-memory.ts';
 import { AUTO_EXPRESS_VALUES } from '../../core/log/auto-express-setting.ts';
 import { INVOCATIONS_PATTERN } from '../../core/push/invocations.ts';
 import {
@@ -43,11 +44,16 @@ const toggle = (about: string) => text(about, { AllowedValues: ['true', 'false']
 const count = (Description: string, more: Fields) => ({ Type: 'Number', Description, ...more });
 const listOf = (about: string, item: string) =>
   text(`${about}, separated by commas`, { AllowedPattern: `(${item}(,${item})*)?` });
+const memoryRange = (setting: MemorySetting) => ({
+  MinValue: MEMORY_MB_MIN[setting],
+  MaxValue: MEMORY_MB_MAX,
+});
 const DURATION = { AllowedPattern: '[0-9]+(ms|s)' };
 
 /** The stage settings that become parameters, named in PascalCase. */
 const PARAMETERS: Record<string, Fields> = {
-  memory_mb: count('Memory of the API function', { MinValue: 128, MaxValue: 10_240 }),
+  memory_mb: count('Memory of the API function', memoryRange('memory_mb')),
+  maintain_memory_mb: count('Memory of maintain', memoryRange('maintain_memory_mb')),
   function_wait_max: text('Longest long poll, at most 20s', DURATION),
   function_follow_max: text('Longest event stream, at most 55s', DURATION),
   log_days: count('Log retention', { MinValue: 1 }),
@@ -67,7 +73,7 @@ const PARAMETERS: Record<string, Fields> = {
   push_invocations: text('Concurrency of push; use 2 with a Lambda quota of 10', {
     AllowedPattern: INVOCATIONS_PATTERN.source,
   }),
-  push_memory_mb: count('Memory of push', { MinValue: 256, MaxValue: 10_240 }),
+  push_memory_mb: count('Memory of push', memoryRange('push_memory_mb')),
   auto_express: text('Busy queues use the table; all adds streams, and needs more write units', {
     AllowedValues: AUTO_EXPRESS_VALUES.map(String),
   }),
@@ -102,6 +108,7 @@ const PLACEHOLDER = /xx([A-Z][A-Za-z]+)xx/g;
 const TYPED: Record<string, readonly [property: string, value: unknown]> = {
   memory_mb: ['MemorySize', 10_239],
   push_memory_mb: ['MemorySize', 10_238],
+  maintain_memory_mb: ['MemorySize', 10_237],
   log_days: ['RetentionInDays', 3_653],
   invoke_mode: ['InvokeMode', 'RESPONSE_STREAM'],
 };

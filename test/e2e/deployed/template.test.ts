@@ -111,6 +111,18 @@ test('with undelete_days 0, earlier versions and delete markers still expire', a
   });
 });
 
+fullTest('DR6: parameters bring every function to 512 MB', async () => {
+  const resources = await lintedResources(
+    '--param=memory_mb=512',
+    '--param=maintain_memory_mb=512',
+    '--param=http_api=enabled',
+    '--param=scoped_api=enabled',
+  );
+
+  const sizes = propertiesOf(resources, 'AWS::Lambda::Function').map((one) => one.MemorySize);
+  expect(sizes).toEqual(Array(6).fill(512));
+});
+
 fullTest('varve deploy warns of a --param that changes nothing', async () => {
   using folder = temporaryFolder();
   const params = ['log_days=7', 'memory_mb=1024', 'undelete_days=0'].map((one) => `--param=${one}`);
@@ -214,6 +226,7 @@ fullTest(
     await run(cfnLint, [file, '--regions', ...REGIONS, '--ignore-checks', 'W3005']);
     const TemplateBody = readFileSync(file, 'utf8');
     expect(TemplateBody).toContain(BOUNDARY);
+    expect(TemplateBody).toContain('"MemorySize":{"Ref":"MaintainMemoryMb"}');
     expect(TemplateBody).not.toMatch(/xx[a-z]+xx|varve-local/i);
     // Pipelines written for 0.2 pass the template inline, so it must fit with the options of that release.
     const released = JSON.stringify(JSON.parse(TemplateBody), (key, value) =>

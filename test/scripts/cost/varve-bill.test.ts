@@ -163,7 +163,7 @@ test('the model matches the deployment templates', () => {
     alarms: alarms.match(/AWS::CloudWatch::Alarm/g).length,
     metrics: new Set(alarms.match(/(?<=^ {10}MetricName: )(?!Dropped|Dead|Push)\w+/gm)).size,
     pushMemoryMb: Number(setting('stages.yml', /push_memory_mb: ([0-9]+)/)),
-    maintainMemoryMb: Number(setting('functions.yml', /^maintain:.*?memorySize: ([0-9]+)/ms)),
+    maintainMemoryMb: Number(setting('stages.yml', /maintain_memory_mb: ([0-9]+)/)),
     deliverMemoryMb: Number(setting('functions.yml', /^deliver:.*?memorySize: ([0-9]+)/ms)),
   });
   expect(FLAG_DEFAULTS['undelete-days']).toBe(setting('stages.yml', /undelete_days: ([0-9]+)/));

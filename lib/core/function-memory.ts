@@ -1,0 +1,18 @@
+/** The memory of a stage's functions (SPEC DR6). */
+
+export const MEMORY_MB_MIN = { memory_mb: 128, maintain_memory_mb: 512, push_memory_mb: 256 };
+export const MEMORY_MB_MAX = 10_240;
+export type MemorySetting = keyof typeof MEMORY_MB_MIN;
+
+/** Lambda's error for a function that has more memory than its account allows. No quota listing shows that limit. */
+const MEMORY_REFUSAL = /memorySize.*?less than or equal to (\d+)/i;
+
+/** Returns the fix if a deployment failed for the account's limit on memory. */
+export function memoryAdvice(failure: string, stage: object): string | undefined {
+  const [, limit] = MEMORY_REFUSAL.exec(failure) ?? [];
+  const params = Object.entries(stage)
+    .filter(([name, mb]) => Object.hasOwn(MEMORY_MB_MIN, name) && Number(mb) > Number(limit))
+    .map(([name]) => `--param ${name}=${limit}`);
+  if (params.length === 0) return undefined;
+  return `this account allows ${limit} MB per function; add ${params.join(' ')}, or ask AWS Support to raise the limit`;
+}
