@@ -50,6 +50,7 @@ const ALLOWED = {
   'lib/cli/qualify/': [
     'yaml',
     'lib/cli/{shared,stage}/*',
+    'lib/core/function-memory.ts',
     'lib/client/',
     'lib/health/',
     'lib/programs/',
