@@ -21,15 +21,17 @@ interface Process {
 /** Shared by all handlers of the process, as its connections are. */
 const abandoned = new Set<RunningHandler>();
 
-/** Call at the start of each call. Undefined outside Lambda's runtime, where nothing may restart the process. */
+/** Call at the start of each call. Undefined where nothing may restart the process. */
 export function lambdaGuard(timer: Timer, warn: Warn): InstanceGuard | undefined {
   const host: Process | undefined = Object(globalThis).process;
-  return host && isLambda(host) ? new InstanceGuard(host, timer, warn) : undefined;
+  return host && restartsAfterExit(host) ? new InstanceGuard(host, timer, warn) : undefined;
 }
 
-/** A function's name proves nothing, because unit tests and local tools set it too. */
-function isLambda(host: Process): boolean {
+/** Only Lambda's runtime does. A function's name proves nothing, because unit tests and local tools set it too. */
+function restartsAfterExit(host: Process): boolean {
   try {
+    // On Managed Instances, an exit ends a worker thread with its other calls, and none replaces it.
+    if (host.env?.['AWS_LAMBDA_MAX_CONCURRENCY']) return false;
     const { AWS_LAMBDA_RUNTIME_API: api, AWS_EXECUTION_ENV: runtime } = host.env ?? {};
     return Boolean(api || runtime?.startsWith('AWS_Lambda_'));
   } catch {

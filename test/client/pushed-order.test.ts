@@ -98,6 +98,7 @@ test.for([
   [STREAM, 2, { AWS_EXECUTION_ENV: 'AWS_Lambda_nodejs24.x' }, 'exit'],
   [SINGLE, 1, LAMBDA, 'exit'],
   [SINGLE, 2, LAMBDA, 'TimeoutError'],
+  [KEY, 1, { ...LAMBDA, AWS_LAMBDA_MAX_CONCURRENCY: '64' }, 'TimeoutError'],
   [KEY, 1, { AWS_LAMBDA_FUNCTION_NAME: 'f', AWS_EXECUTION_ENV: 'AWS_ECS_EC2' }, 'TimeoutError'],
 ])(
   'LR18: ignoring the signal under %j at concurrency %i with %j ends in %s',
