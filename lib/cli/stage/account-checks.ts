@@ -50,6 +50,7 @@ export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, bool
   );
   const serving = async () => (await stage.variable('VARVE_TABLE')) ?? stage.name;
   yield check('table', async () => table(stage, await serving()));
+  yield check('backups', async () => backups(stage, await serving()));
   yield check('layout', async () => layout(stage.account, await serving()));
   return true;
 }
@@ -182,6 +183,23 @@ async function table(stage: Stage, TableName: string): Promise<Outcome> {
   return warning(
     detail,
     `raise it to ${WARM.reads} and ${WARM.writes} with aws dynamodb update-table --warm-throughput`,
+  );
+}
+
+/** A restore does not copy this setting, and enabling it can fail while the new table is only seconds old. */
+async function backups({ account }: Stage, TableName: string): Promise<Outcome> {
+  const found = await account.json<{
+    ContinuousBackupsDescription?: {
+      PointInTimeRecoveryDescription?: { PointInTimeRecoveryStatus?: string };
+    };
+  }>('dynamodb', 'DescribeContinuousBackups', { TableName });
+  if (found === undefined) return notRun(`needs the table ${TableName}`);
+  const recovery = found.ContinuousBackupsDescription?.PointInTimeRecoveryDescription;
+  if (recovery?.PointInTimeRecoveryStatus === 'ENABLED')
+    return passed(`${TableName} has point-in-time recovery`);
+  return warning(
+    `${TableName} has no point-in-time recovery, so it cannot be restored`,
+    `run aws dynamodb update-continuous-backups --table-name ${TableName} --point-in-time-recovery-specification PointInTimeRecoveryEnabled=true --region ${account.region}`,
   );
 }
 

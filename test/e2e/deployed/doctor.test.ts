@@ -87,6 +87,7 @@ test('DR1: a sound stage passes, with warnings of its quota and until an alarm h
   expect({ code, failed }).toEqual({ code: 0, failed: {} });
   expect(Object.keys(warning)).toEqual(['concurrency', 'alarm subscriber']);
   for (const name of [
+    'backups',
     'layout',
     'function gateway',
     'last run of maintain',
@@ -112,6 +113,19 @@ test('DR1: a check that lacks permission is not run', async () => {
   expect({ passed, failed }).toEqual({ passed: {}, failed: {} });
   for (const detail of Object.values(not_run)) expect(detail).toMatch(/credentials need \w+:\w+/);
   expect(not_run['function push']).toContain('lambda:GetFunction');
+});
+
+test('DR1: it warns of a serving table without point-in-time recovery', async () => {
+  const recover = (PointInTimeRecoveryEnabled: boolean) =>
+    new DynamoDB(owner).updateContinuousBackups({
+      TableName: STACK,
+      PointInTimeRecoverySpecification: { PointInTimeRecoveryEnabled },
+    });
+  await recover(false);
+  onTestFinished(() => recover(true));
+  expect((await doctor()).warning['backups']).toMatch(
+    `cannot be restored; run aws dynamodb update-continuous-backups --table-name ${STACK}`,
+  );
 });
 
 test('DR1: it names a disabled schedule', async () => {
