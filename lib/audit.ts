@@ -58,12 +58,23 @@ async function main(): Promise<number> {
 
 function openAudit(store: StoreConfig, clock: Clock): { readonly audit: Audit; close(): void } {
   if (store.kind === 'embedded') return openFolderAudit(store.data, clock);
-  return openAwsAudit(store, {
+  const dependencies = {
     clock,
     random: createSystemRandom(),
     meter: createPrometheusMeter(),
     telemetry: { error: () => {}, warn: () => {} },
-  });
+  };
+  return openAwsAudit(store, dependencies, { progress: progressPrinter(clock) });
+}
+
+/** Prints a line only if the last one is some seconds old. */
+function progressPrinter(clock: Clock): (text: string) => void {
+  let shownMs = clock.elapsedMs();
+  return (text) => {
+    if (clock.elapsedMs() - shownMs < PROGRESS_EVERY_MS) return;
+    shownMs = clock.elapsedMs();
+    process.stderr.write(`${printable(text)}\n`);
+  };
 }
 
 function parseRestorePoint(text: string, clock: Clock): number {
@@ -111,13 +122,11 @@ async function report(
 
 /** Accumulates totals and prints progress periodically. */
 class Counts {
-  readonly #clock: Clock;
+  readonly #print: (text: string) => void;
   readonly sums = { streams: 0, messages: 0, objects: 0, bytes: 0 };
-  #shownMs: number;
 
   constructor(clock: Clock) {
-    this.#clock = clock;
-    this.#shownMs = clock.elapsedMs();
+    this.#print = progressPrinter(clock);
   }
 
   add({ streams = 0, messages = 0, objects = 0, bytes = 0 }: Partial<AuditCounts>): void {
@@ -125,10 +134,7 @@ class Counts {
     this.sums.messages += messages;
     this.sums.objects += objects;
     this.sums.bytes += bytes;
-    const nowMs = this.#clock.elapsedMs();
-    if (nowMs - this.#shownMs < PROGRESS_EVERY_MS) return;
-    this.#shownMs = nowMs;
-    process.stderr.write(`${this.text()} so far\n`);
+    this.#print(`${this.text()} so far`);
   }
 
   text(): string {

@@ -39,7 +39,7 @@ export interface AuditWatcher {
 export interface Audit {
   /**
    * Prepares a restored store for use, and describes each repair. `run` reports what it could not repair. With a time,
-   * it first brings back the objects that were deleted from a bucket since.
+   * it first brings back the objects that the store refers to, if they were deleted from a bucket since.
    */
   repair(undeleteSinceMs?: number): AsyncIterable<string>;
   /** Resolves when the audit completes or `signal` aborts. Throws StoreError if the store is unavailable. */

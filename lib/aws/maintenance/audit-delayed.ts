@@ -33,7 +33,7 @@ export async function auditDelayed(
 }
 
 /** One message stands for its bulk. */
-async function* timersInObjects(table: Table): AsyncGenerator<StoredTimer> {
+export async function* timersInObjects(table: Table): AsyncGenerator<StoredTimer> {
   for (let shard = 0; shard < TIMER_SHARDS; shard++)
     for await (const item of queryAll(table, { k: timerPartition(shard) }))
       if (item['o']) yield decodeTimer(item);

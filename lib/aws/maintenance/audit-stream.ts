@@ -24,7 +24,9 @@ import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
 
 const ATTEMPTS_MAX = 3;
-const READ_CONCURRENCY = 16;
+/** An unpacked segment can have hundreds of thousands of objects. */
+const READ_CONCURRENCY = 128;
+const READ_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The context must have its own empty caches. */
 export async function auditStream(
@@ -78,7 +80,7 @@ interface Step {
 }
 
 async function auditFrom(context: AwsContext, tail: Tail, at: number): Promise<Step> {
-  const range = { from: at, end: tail.next, bytesMax: Number.POSITIVE_INFINITY };
+  const range = { from: at, end: tail.next, bytesMax: READ_BYTES_MAX };
   const source = await findSource(context, tail, { ...range, refsMax: READ_CONCURRENCY });
   if (source === undefined) return await hole(context, tail, at);
   if (source.kind === 'piece') return await auditPiece(context, tail, source.piece);

@@ -32,11 +32,16 @@ export interface TableSurvey {
   readonly groupVersions: bigint;
 }
 
-export async function surveyTable(table: Table): Promise<TableSurvey> {
+export async function surveyTable(
+  table: Table,
+  scanned: (count: number) => void,
+): Promise<TableSurvey> {
   const resources = new Map<StreamId, Parts>();
   let newestMs = 0;
   let groupVersions = 0n;
+  let count = 0;
   for await (const item of table.scan()) {
+    scanned(++count);
     const [id, part] = partOf(item) ?? [];
     if (id === undefined) continue;
     resources.set(id, { ...resources.get(id), ...(part && { [part]: keyOf(item) }) });

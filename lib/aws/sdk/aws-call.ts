@@ -38,6 +38,16 @@ export interface AwsCallOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: AwsMetrics;
+  readonly retries?: RetryLimits | undefined;
+}
+
+export interface RetryLimits {
+  /** No retry starts this long after the first attempt. */
+  readonly windowMs: number;
+  /** Throttling and conflicts end when the load drops, so time limits their retries. */
+  readonly contentionMsMax: number;
+  /** For all other failures. */
+  readonly failuresMax: number;
 }
 
 /**
@@ -46,11 +56,13 @@ export interface AwsCallOptions {
  */
 const TIMEOUT_MS = { dynamodb: 5_000, s3: 15_000 };
 /** Publishers have given up by then. Four S3 timeouts would otherwise take a minute. */
-const RETRY_WINDOW_MS = 20_000;
-/** Throttling and conflicts end when the load drops, so time limits their retries. */
-const CONTENTION_MS_MAX = 5_000;
-/** For all other failures. */
-const FAILURES_MAX = 4;
+const REQUEST_RETRIES: RetryLimits = { windowMs: 20_000, contentionMsMax: 5_000, failuresMax: 4 };
+/** For a repair, which one failed request would end. A page of a scan takes minutes of a small table's capacity. */
+export const REPAIR_RETRIES: RetryLimits = {
+  windowMs: 10 * 60_000,
+  contentionMsMax: 10 * 60_000,
+  failuresMax: 11,
+};
 /** Full jitter up to base × 2^(n-1), so that conflicting writers do not retry in lockstep. */
 const BACKOFFS = {
   soon: { baseMs: 10, capMs: 200 },
@@ -71,7 +83,12 @@ interface Operation {
   readonly metrics: OperationMetrics;
 }
 
-export function createAwsCalls({ clock, random, metrics }: AwsCallOptions): AwsCalls {
+export function createAwsCalls({
+  clock,
+  random,
+  metrics,
+  retries = REQUEST_RETRIES,
+}: AwsCallOptions): AwsCalls {
   const closing = new AbortController();
   let throttledMs = Number.NEGATIVE_INFINITY;
 
@@ -88,7 +105,7 @@ export function createAwsCalls({ clock, random, metrics }: AwsCallOptions): AwsC
       if (unanswered && request.isInconclusive?.(response)) throw errorFor(unanswered);
       return response;
     };
-    const mayRetry = retryBudget(clock);
+    const mayRetry = retryBudget(clock, retries);
     for (let attempt = 1; ; attempt++) {
       const result = await tryOnce(operation, request);
       if (result.kind === 'responded') return conclude(result.response);
@@ -103,7 +120,7 @@ export function createAwsCalls({ clock, random, metrics }: AwsCallOptions): AwsC
 
   /** Returns false if the retry window has passed or the store is closing. */
   async function waited(ms: number, startMs: number): Promise<boolean> {
-    if (clock.elapsedMs() - startMs >= RETRY_WINDOW_MS) return false;
+    if (clock.elapsedMs() - startMs >= retries.windowMs) return false;
     await clock.wait(jittered(ms, random), closing.signal);
     return !closing.signal.aborted;
   }
@@ -180,12 +197,12 @@ function pauseBefore(
 }
 
 /** Returns a function that records a failure of one request and says whether a retry is left. */
-function retryBudget(clock: Clock): (failure: Failure) => boolean {
+function retryBudget(clock: Clock, limits: RetryLimits): (failure: Failure) => boolean {
   let failures = 0;
   let deadlineMs: number | undefined;
   return ({ outcome }) => {
-    if (outcome !== 'throttled' && outcome !== 'conflict') return ++failures < FAILURES_MAX;
-    deadlineMs ??= clock.elapsedMs() + CONTENTION_MS_MAX;
+    if (outcome !== 'throttled' && outcome !== 'conflict') return ++failures < limits.failuresMax;
+    deadlineMs ??= clock.elapsedMs() + limits.contentionMsMax;
     return clock.elapsedMs() < deadlineMs;
   };
 }

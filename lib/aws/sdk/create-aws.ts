@@ -4,12 +4,12 @@ import type { Meter } from '../../ports/meter.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Objects } from '../shared/objects.ts';
 import type { Table } from '../shared/table.ts';
-import { createAwsCalls } from './aws-call.ts';
+import { createAwsCalls, type RetryLimits } from './aws-call.ts';
 import { type AwsSettings, createAwsClients, settingsFor } from './aws-clients.ts';
 import { createAwsMetrics } from './aws-metrics.ts';
 import { createDynamoTable } from './dynamo-table.ts';
 import { createInvoke } from './invoke-function.ts';
-import { createS3Objects } from './s3-objects.ts';
+import { createS3Objects, type S3Options } from './s3-objects.ts';
 
 export interface AwsOptions extends AwsSettings {
   readonly bucket: string;
@@ -18,11 +18,14 @@ export interface AwsOptions extends AwsSettings {
   readonly clock: Clock;
   /** For retry jitter. */
   readonly random: Random;
+  readonly retries?: RetryLimits | undefined;
 }
 
 export interface Aws {
   readonly table: Table;
   readonly objects: Objects;
+  /** For the calls to the bucket that only a repair makes. */
+  readonly s3: S3Options;
   /** Returns a function that invokes the Lambda function asynchronously. */
   invoke(functionName: string): (event?: string) => Promise<void>;
   throttledMs(): number;
@@ -32,14 +35,16 @@ export interface Aws {
 }
 
 export function createAws(options: AwsOptions): Aws {
-  const { bucket, table, meter, clock, random } = options;
+  const { bucket, table, meter, clock, random, retries } = options;
   const { region, endpoint } = settingsFor(options, 'lambda');
   const clients = createAwsClients(options, clock);
   const metrics = createAwsMetrics(meter);
-  const calls = createAwsCalls({ clock, random, metrics });
+  const calls = createAwsCalls({ clock, random, metrics, retries });
+  const s3 = { client: clients.s3, bucket, calls, metrics, clock };
   return {
     table: createDynamoTable({ client: clients.dynamodb, table, calls, metrics }),
-    objects: createS3Objects({ client: clients.s3, bucket, calls, metrics, clock }),
+    objects: createS3Objects(s3),
+    s3,
     invoke: (functionName) =>
       createInvoke({
         functionName,

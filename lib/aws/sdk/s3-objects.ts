@@ -28,7 +28,7 @@ export interface S3Options {
   readonly clock: Clock;
 }
 
-const DELETE_KEYS_MAX = 1_000;
+export const DELETE_KEYS_MAX = 1_000;
 /** Distinguishes a continuation token from an object name in a listing position. */
 const TOKEN_MARK = '?token=';
 

@@ -3,39 +3,96 @@ import {
   DeleteObjectsCommand,
   ListObjectVersionsCommand,
   type ListObjectVersionsOutput,
-  type S3Client,
+  type ObjectIdentifier,
 } from '@aws-sdk/client-s3';
+import type { Undelete } from '../restore/undelete-referenced.ts';
+import { DELETE_KEYS_MAX, type S3Options } from './s3-objects.ts';
 
-/** Covers the whole seconds of S3's times, and a restore point that is not exact. A spare object is only an orphan. */
+/** Covers the whole seconds of S3's times, and a restore point that is not exact. */
 const MARGIN_MS = 60_000;
 
-/** Removes delete markers, and returns their number. */
-export async function undeleteObjects(
-  client: S3Client,
-  Bucket: string,
+interface Position {
+  readonly KeyMarker: string;
+  readonly VersionIdMarker?: string | undefined;
+}
+
+export function createUndelete(
+  { client, bucket: Bucket, calls }: Pick<S3Options, 'client' | 'bucket' | 'calls'>,
   sinceMs: number,
-): Promise<number> {
-  const listAfter = (page?: ListObjectVersionsOutput) =>
-    client.send(
-      new ListObjectVersionsCommand({
-        Bucket,
-        KeyMarker: page?.NextKeyMarker,
-        VersionIdMarker: page?.NextVersionIdMarker,
-      }),
-    );
-  let count = 0;
-  let page: ListObjectVersionsOutput | undefined = await listAfter();
-  while (page !== undefined) {
-    const Objects = (page.DeleteMarkers ?? [])
-      .filter(({ LastModified }) => Number(LastModified) >= sinceMs - MARGIN_MS)
-      .map(({ Key, VersionId }) => ({ Key, VersionId }));
-    // First, because the listing may continue from one of these markers.
-    page = page.IsTruncated ? await listAfter(page) : undefined;
-    if (Objects.length === 0) continue;
-    const result = await client.send(new DeleteObjectsCommand({ Bucket, Delete: { Objects } }));
-    const [failed] = result.Errors ?? [];
-    if (failed) throw new Error(`cannot undelete ${failed.Key}: ${failed.Message}`);
-    count += Objects.length;
+): Undelete {
+  const listVersions = calls.operation('s3', 'ListObjectVersions');
+  const deleteObjects = calls.operation('s3', 'DeleteObjects');
+
+  async function findMarkers(
+    Prefix: string,
+    stems: readonly string[],
+  ): Promise<ObjectIdentifier[]> {
+    const markers: ObjectIdentifier[] = [];
+    let left = stems;
+    let page: ListObjectVersionsOutput = {};
+    while (left[0] !== undefined) {
+      const position = nextPosition(left[0], page);
+      const command = new ListObjectVersionsCommand({ Bucket, Prefix, ...position });
+      page = await listVersions({
+        effect: 'none',
+        send: (abortSignal) => client().send(command, { abortSignal }),
+      });
+      markers.push(...wantedMarkers(page, left, sinceMs));
+      left = stemsAfter(page, left);
+    }
+    return markers;
   }
-  return count;
+
+  async function removeMarkers(Objects: ObjectIdentifier[]): Promise<void> {
+    const command = new DeleteObjectsCommand({ Bucket, Delete: { Objects, Quiet: true } });
+    await deleteObjects({
+      effect: 'repeatable',
+      async send(abortSignal) {
+        const [failed] = (await client().send(command, { abortSignal })).Errors ?? [];
+        if (failed === undefined) return;
+        // S3 reports the failure of one key with status 200. As an error, it is retried like any other.
+        throw Object.assign(new Error(`cannot undelete ${failed.Key}: ${failed.Message}`), {
+          name: failed.Code,
+          $metadata: { httpStatusCode: failed.Code === 'AccessDenied' ? 403 : 500 },
+        });
+      },
+    });
+  }
+
+  return async (prefix, stems) => {
+    // All are listed first, because a listing cannot continue from a marker that is gone.
+    const markers = await findMarkers(prefix, stems);
+    for (let start = 0; start < markers.length; start += DELETE_KEYS_MAX)
+      await removeMarkers(markers.slice(start, start + DELETE_KEYS_MAX));
+    return markers.length;
+  };
+}
+
+function wantedMarkers(
+  { DeleteMarkers = [] }: ListObjectVersionsOutput,
+  stems: readonly string[],
+  sinceMs: number,
+): ObjectIdentifier[] {
+  return DeleteMarkers.filter(
+    ({ Key = '', LastModified }) =>
+      Number(LastModified) >= sinceMs - MARGIN_MS && stems.some((stem) => Key.startsWith(stem)),
+  ).map(({ Key, VersionId }) => ({ Key, VersionId }));
+}
+
+function stemsAfter(
+  { IsTruncated, NextKeyMarker: last = '' }: ListObjectVersionsOutput,
+  stems: readonly string[],
+): readonly string[] {
+  return IsTruncated ? stems.filter((stem) => stem > last || last.startsWith(stem)) : [];
+}
+
+/** Skips ahead to the stem, unless the page has already reached it. */
+function nextPosition(
+  stem: string,
+  { NextKeyMarker = '', NextVersionIdMarker }: ListObjectVersionsOutput,
+): Position {
+  // A listing starts after its marker, and the stem can be a whole name.
+  const before = stem.slice(0, -1);
+  if (before > NextKeyMarker) return { KeyMarker: before };
+  return { KeyMarker: NextKeyMarker, VersionIdMarker: NextVersionIdMarker };
 }

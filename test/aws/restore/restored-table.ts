@@ -9,7 +9,7 @@ import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi } from '../../support/api.ts';
 
 /** Takes the requests of late-writes/operations.ts. A number lets that many ms pass, and a function gets the service. */
-function openService(aws, { startMs, fields = {} } = {}) {
+export function openService(aws, { startMs, fields = {} } = {}) {
   const api = createApi({ store: 'aws', aws, startMs });
   const driven = async (work) => {
     let isDone = false;

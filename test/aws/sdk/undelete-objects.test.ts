@@ -1,41 +1,90 @@
 import { expect, test } from 'vitest';
-import { undeleteObjects } from '../../../lib/aws/sdk/undelete-objects.ts';
+import { createAwsCalls, REPAIR_RETRIES } from '../../../lib/aws/sdk/aws-call.ts';
+import { createAwsMetrics } from '../../../lib/aws/sdk/aws-metrics.ts';
+import { createDynamoTable } from '../../../lib/aws/sdk/dynamo-table.ts';
+import { createUndelete } from '../../../lib/aws/sdk/undelete-objects.ts';
+import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createVersionListing } from '../../support/aws/version-listing.ts';
+import { createManualClock } from '../../support/manual-clock.ts';
 
 const POINT_MS = 3_600_000;
 
-/** Lists two delete markers at a time, and cannot continue from one that is gone. */
-function bucketWith(times: readonly number[], Errors?: object[]) {
-  let markers = times.map((ms, n) => ({
-    Key: `k${n}`,
-    VersionId: `v${n}`,
-    LastModified: new Date(ms),
-  }));
-  const send = async ({ input: { Delete, KeyMarker, VersionIdMarker } }) => {
-    if (Delete) {
-      markers = markers.filter(
-        (one) => !Delete.Objects.some(({ VersionId }) => VersionId === one.VersionId),
-      );
-      return { Errors };
-    }
-    const from = markers.findIndex(({ VersionId }) => VersionId === VersionIdMarker) + 1;
-    expect(markers[from - 1]?.Key).toBe(KeyMarker);
-    return {
-      DeleteMarkers: markers.slice(from, from + 2),
-      IsTruncated: from + 2 < markers.length,
-      NextKeyMarker: markers[from + 1]?.Key,
-      NextVersionIdMarker: markers[from + 1]?.VersionId,
-    };
-  };
-  return { send, deleted: () => markers.map(({ Key }) => Key) };
+const keyOf = (number: number) => `p/k${String(number).padStart(3, '0')}`;
+const awsError = (name: string, httpStatusCode: number) =>
+  Object.assign(new Error(name), { name, $metadata: { httpStatusCode } });
+
+function setUp(times: readonly number[]) {
+  const deleted = times.map((deletedMs, number) => ({ Key: keyOf(number), deletedMs }));
+  const bucket = createVersionListing(deleted, 2);
+  const clock = createManualClock(0);
+  const metrics = createAwsMetrics(createPrometheusMeter());
+  const random = createSystemRandom();
+  const calls = createAwsCalls({ clock, random, metrics, retries: REPAIR_RETRIES });
+  async function settled(work) {
+    void work.catch(() => {});
+    await clock.run(300_000);
+    return await work;
+  }
+  const undelete = (stems, send = bucket.send) =>
+    settled(
+      createUndelete({ client: () => ({ send }), bucket: 'b', calls }, POINT_MS)('p/', stems),
+    );
+  return { bucket, clock, calls, metrics, settled, undelete };
 }
 
 test('FD11: the objects of every page come back, except those that were deleted earlier', async () => {
-  const bucket = bucketWith([POINT_MS, POINT_MS - 1_000, 0, 0, POINT_MS]);
-  expect(await undeleteObjects(bucket, 'b', POINT_MS)).toBe(3);
-  expect(bucket.deleted()).toEqual(['k2', 'k3']);
+  const { bucket, undelete } = setUp([POINT_MS, POINT_MS - 1_000, 0, 0, POINT_MS]);
+  expect(await undelete(['p/'])).toBe(3);
+  expect([...bucket.undeleted]).toEqual([0, 1, 4].map(keyOf));
 });
 
-test('FD11: a delete marker that cannot be removed fails the repair', async () => {
-  const bucket = bucketWith([POINT_MS], [{ Key: 'k0', Message: 'Access Denied' }]);
-  await expect(undeleteObjects(bucket, 'b', POINT_MS)).rejects.toThrow('k0: Access Denied');
+test('FD11: the listing skips the objects between those that are needed', async () => {
+  const { bucket, undelete } = setUp(Array(1_000).fill(POINT_MS));
+  const needed = [0, 19, 500, 501, 999].map(keyOf);
+  await undelete(needed);
+  expect([...bucket.undeleted]).toEqual(needed);
+  // A listing starts up to ten of these keys before the needed one.
+  expect(bucket.counts.pages).toBeLessThanOrEqual(5 * needed.length);
+});
+
+test.each([
+  ['SlowDown', () => Promise.reject(awsError('SlowDown', 503))],
+  ['InternalError', () => Promise.reject(awsError('InternalError', 500))],
+])('FD11: each request outlasts ten failures with %s', async (_, fail) => {
+  const { bucket, undelete } = setUp([POINT_MS, POINT_MS, POINT_MS]);
+  let sent = 0;
+  expect(await undelete(['p/'], (command) => (++sent % 11 ? fail() : bucket.send(command)))).toBe(
+    3,
+  );
+  expect(bucket.undeleted.size).toBe(3);
+});
+
+test('FD11: a request without a response, and the failure of one key, are retried', async () => {
+  const { bucket, undelete } = setUp([POINT_MS]);
+  const script = [
+    () => new Promise(() => {}),
+    bucket.send,
+    async () => ({ Errors: [{ Key: keyOf(0), Code: 'InternalError' }] }),
+    bucket.send,
+  ];
+  await undelete(['p/'], (command) => script.shift()(command));
+  expect([...bucket.undeleted]).toEqual([keyOf(0)]);
+});
+
+test('FD11: a delete marker that may not be removed fails the repair', async () => {
+  const { bucket, undelete } = setUp([POINT_MS]);
+  const denied = { Errors: [{ Key: keyOf(0), Code: 'AccessDenied' }] };
+  const send = async (command) => (command.input.Delete ? denied : bucket.send(command));
+  await expect(undelete(['p/'], send)).rejects.toThrow('DeleteObjects failed: AccessDenied');
+});
+
+test('FD11: a scan outlasts minutes of throttling', async () => {
+  const { clock, calls, metrics, settled } = setUp([]);
+  async function send() {
+    if (clock.elapsedMs() < 180_000) throw awsError('ProvisionedThroughputExceededException', 400);
+    return { Items: [{ k: { S: 'k' } }] };
+  }
+  const table = createDynamoTable({ client: () => ({ send }), table: 't', calls, metrics });
+  expect(await settled(Array.fromAsync(table.scan()))).toHaveLength(1);
 });
