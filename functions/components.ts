@@ -29,7 +29,7 @@ async function createDependencies(): Promise<FunctionDependencies> {
   const clock = createSystemClock();
   const random = createSystemRandom();
   const meter = createPrometheusMeter();
-  const store = await openStore({ settings, telemetry, meter, clock, random });
+  const store = await openStore({ settings, telemetry, meter, clock, random, pauseMsMax: 0 });
   const metrics = createLogMetrics(meter, telemetry);
   const queue = { defer: setImmediate, lanes: 'stream' } as const;
   const pushCaller = createPushCaller(settings.push, { clock });

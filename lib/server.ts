@@ -16,6 +16,7 @@ import { createPushCaller } from './config/push-config.ts';
 import { parseConfig, type ServerConfig } from './config/server-config.ts';
 import { describeAwsStore } from './config/service-config.ts';
 import { printableLines } from './core/quote.ts';
+import { SERVER_PAUSE_MS_MAX } from './core/uptime.ts';
 import {
   createOverloadCollector,
   startGarbageCollection,
@@ -48,6 +49,7 @@ import { createComponents } from './services/create-components.ts';
 import { withOrphanRemoval } from './services/delayed/drop-orphans.ts';
 import { runGroupReviews } from './services/groups/review-groups.ts';
 import { runMaintenanceLoop } from './services/maintenance/maintenance-loop.ts';
+import { runUptimeLoop } from './services/maintenance/uptime-loop.ts';
 import type { NodeView, OpenConnection } from './services/management/broker-view.ts';
 import { withPolicyRollout } from './services/policies/change-policies.ts';
 import { runReportLoop } from './services/push/report-targets.ts';
@@ -110,6 +112,7 @@ async function main(): Promise<void> {
   const store = await openStore(config.store, {
     ...parts,
     maintainEveryMs: config.maintainEveryMs,
+    pauseMsMax: SERVER_PAUSE_MS_MAX,
   });
   const components = assemble(config, store, parts);
   const served: Served = { store, components, security, directory: new Set() };
@@ -123,6 +126,7 @@ async function main(): Promise<void> {
     maintenance,
     ending.signal,
   );
+  const recorded = runUptimeLoop(store.uptime, parts, ending.signal);
   const timed = { components, telemetry: parts.telemetry, everyMs: POLL_MS };
   const runners = hostRunners(timed, ending.signal);
   const reports = runReportLoop(timed, ending.signal);
@@ -132,7 +136,7 @@ async function main(): Promise<void> {
   endOnSignal(async () => {
     ending.abort();
     await Promise.all([server.close(), gateways?.close()]);
-    await Promise.all([maintained, runners, reports, reviews, ...loops]);
+    await Promise.all([maintained, recorded, runners, reports, reviews, ...loops]);
     await store.close();
   });
   if (process.env['VARVE_SUPERVISED']) attachToParent(urlOf(config, server.address));

@@ -8,6 +8,7 @@ import type { Layout } from '../ports/layout.ts';
 import type { PushEvent } from '../ports/push.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
+import type { UptimeStore } from '../ports/uptime.ts';
 import type { ChunkReader } from './read/chunk-reader.ts';
 import type { KeyIndexReader } from './read/key-index-reader.ts';
 import type { ReadAhead } from './read/read-ahead.ts';
@@ -76,8 +77,7 @@ export interface AwsContext {
   readonly expressDecisions: LRUCache<string, { isExpress: boolean; untilMs: number }>;
   /** The elapsed time at which the table last throttled this process. */
   readonly throttledMs: () => number;
-  /** The time of the table's latest response by its own clock, in whole seconds. 0 if unknown. */
-  readonly tableTimeMs: () => number;
+  readonly uptime: UptimeStore;
   readonly packing: PackingLimits;
   /** The interval between maintenance runs. Defaults to a minute. */
   readonly maintainEveryMs?: number | undefined;

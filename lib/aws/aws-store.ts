@@ -46,6 +46,7 @@ export function createAwsStore(options: AwsStoreOptions): AwsStore {
     policies: createAwsPolicies(context),
     mqtt: createAwsMqttItems(context),
     layout: context.layout,
+    uptime: context.uptime,
     timers: createAwsTimers(context, wakeFlags),
     schedules: createAwsSchedules(context),
     wakeFlags,

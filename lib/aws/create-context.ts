@@ -10,6 +10,7 @@ import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
 import type { AwsContext, PackingLimits } from './aws-context.ts';
 import { scheduleSegments } from './maintenance/due-work.ts';
+import { TableUptime } from './maintenance/uptime-item.ts';
 import { ChunkReader } from './read/chunk-reader.ts';
 import { KeyIndexReader } from './read/key-index-reader.ts';
 import { ReadAhead } from './read/read-ahead.ts';
@@ -41,6 +42,8 @@ export interface AwsStoreOptions {
   readonly packing?: PackingLimits;
   /** The interval between maintenance runs. Defaults to a minute. */
   readonly maintainEveryMs?: number | undefined;
+  /** A longer time between two records of uptime is a stop. 0 for a function. By default there is no limit. */
+  readonly pauseMsMax?: number | undefined;
   readonly wakeDeliverer?: () => Promise<void>;
   /** Invokes the push function. Absent when this process runs the push runners. */
   readonly invokeRunner?: ((event: PushEvent) => Promise<void>) | undefined;
@@ -58,6 +61,7 @@ export function createAwsContext({
   pushInvocations = INVOCATIONS_DEFAULT,
   autoExpress = true,
   tableTimeMs = () => 0,
+  pauseMsMax = Number.POSITIVE_INFINITY,
   throttledMs = () => Number.NEGATIVE_INFINITY,
   layout = UNSHARED_LAYOUT,
   packing = PACKING_LIMITS,
@@ -73,7 +77,7 @@ export function createAwsContext({
     packing,
     packingTurns: new PackingTurns(),
     autoExpress,
-    tableTimeMs,
+    uptime: new TableUptime({ ...options, tableTimeMs, pauseMsMax }),
     throttledMs,
     expressDecisions: recentEntries(10_000),
     wakeDeliverer: wakeDeliverer && retryInvoke<void>(wakeDeliverer, options),

@@ -37,8 +37,8 @@ export async function openStore(
 
 async function openEmbedded(
   folder: string,
-  { clock, meter, telemetry, maintainEveryMs }: StoreDependencies,
+  { clock, meter, telemetry, maintainEveryMs, pauseMsMax }: StoreDependencies,
 ): Promise<OpenedStore> {
-  const store = await openFolder({ folder, clock, meter, telemetry, maintainEveryMs });
+  const store = await openFolder({ folder, clock, meter, telemetry, maintainEveryMs, pauseMsMax });
   return { ...store, waker: createLocalWaker(), lanes: 'one' };
 }

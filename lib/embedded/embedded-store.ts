@@ -8,15 +8,17 @@ import type { Clock } from '../ports/clock.ts';
 import type { Maintenance } from '../ports/maintenance.ts';
 import type { Meter } from '../ports/meter.ts';
 import { isDiskFull } from '../ports/store-error.ts';
-import type { StorePorts } from '../ports/store-ports.ts';
+import type { StoreDependencies, StorePorts } from '../ports/store-ports.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
 import { DelayedTable } from './delayed/delayed-table.ts';
 import { ExchangeReader } from './exchanges/exchange-reader.ts';
 import { GroupHolders, GroupTable } from './groups/group-table.ts';
+import { FolderUptime } from './maintenance/folder-uptime.ts';
 import { HistorySample } from './maintenance/history-sample.ts';
 import { LeftoverFiles } from './maintenance/leftover-files.ts';
 import { createMaintenance, type PackingDependencies } from './maintenance/store-maintenance.ts';
 import { Sweeper } from './maintenance/sweeper.ts';
+import { UptimeTable } from './maintenance/uptime-table.ts';
 import { MqttTable } from './mqtt/mqtt-table.ts';
 import { loadPolicies } from './policies/policy-table.ts';
 import { IdempotencyKeyTable } from './publish/idempotency-key-table.ts';
@@ -48,7 +50,7 @@ export interface EmbeddedStore extends StorePorts {
   close(): Promise<void>;
 }
 
-export interface MemoryOptions {
+export interface MemoryOptions extends Pick<StoreDependencies, 'pauseMsMax'> {
   readonly clock: Pick<Clock, 'nowMs' | 'elapsedMs'>;
   /** Receives background failures and reports of lost messages. */
   readonly telemetry?: Telemetry;
@@ -212,19 +214,32 @@ function openPacking(
   return { packer, files, leftovers, sample, checkSpace: () => requireSpace(folder, 0) };
 }
 
-function assemble(
-  dependencies: {
-    readonly writer: StoreWriter;
-    readonly sweeper: Sweeper;
-    readonly latest: LatestCommit;
-    readonly reading: DatabaseSync;
-    readonly packing: (PackingDependencies & FaultCounts) | undefined;
-    readonly resources: AsyncDisposableStack;
-  },
-  { clock, telemetry }: MemoryOptions,
-): EmbeddedStore {
+interface StoreParts {
+  readonly writer: StoreWriter;
+  readonly sweeper: Sweeper;
+  readonly latest: LatestCommit;
+  readonly reading: DatabaseSync;
+  readonly packing: (PackingDependencies & FaultCounts) | undefined;
+  readonly resources: AsyncDisposableStack;
+}
+
+function openUptime(
+  { writer, reading, packing }: Pick<StoreParts, 'writer' | 'reading' | 'packing'>,
+  { clock, pauseMsMax = Number.POSITIVE_INFINITY }: MemoryOptions,
+): FolderUptime {
+  // A store in memory has no past.
+  const stored = packing
+    ? new UptimeTable(reading).load()
+    : { seenMs: clock.nowMs(), downtimes: [] };
+  return new FolderUptime({ stored, writer, clock, pauseMsMax, checkSpace: packing?.checkSpace });
+}
+
+function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedStore {
+  const { clock, telemetry } = options;
   const { sweeper, latest, reading, packing, resources } = dependencies;
-  const writer = withDiskWatch(dependencies.writer);
+  const watched = withDiskWatch(dependencies.writer);
+  const uptime = openUptime({ writer: watched, reading, packing }, options);
+  const writer = uptime.guardedWriter();
   const lost = (error: Error) => {
     packing?.lost();
     telemetry?.error('messages_lost', { error });
@@ -268,6 +283,7 @@ function assemble(
       delayed: new DelayedTable(reading),
       groups: new GroupTable(reading),
       holders: new GroupHolders(reading),
+      uptime,
       keys,
       pushTable,
       wakeUps: new WakeUps(pushTable, clock),
@@ -277,7 +293,7 @@ function assemble(
       closing: closing.signal,
       segmentOpened: () => maintenance.request(),
     }),
-    checkWrites: writer.checkWrites,
+    checkWrites: watched.checkWrites,
     maintenance,
     async close() {
       if (closing.signal.aborted) return;

@@ -19,6 +19,7 @@ import { type ReleaseDependencies, releaseDelayed } from './delayed/release-dela
 import type { ExchangeReader } from './exchanges/exchange-reader.ts';
 import type { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { createGroups } from './groups/groups.ts';
+import type { FolderUptime } from './maintenance/folder-uptime.ts';
 import type { MqttTable } from './mqtt/mqtt-table.ts';
 import type { IdempotencyKeyTable } from './publish/idempotency-key-table.ts';
 import { createPush, type PushDependencies } from './push/embedded-push.ts';
@@ -39,6 +40,7 @@ export interface StorePortsDependencies extends PushDependencies {
   readonly schedules: ScheduleTable;
   readonly groups: GroupTable;
   readonly holders: GroupHolders;
+  readonly uptime: FolderUptime;
   readonly mqtt: MqttTable;
   readonly writer: StoreWriter;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -64,6 +66,10 @@ export function createStorePorts(dependencies: StorePortsDependencies): StorePor
     push: createPush(dependencies, guard),
     mqtt: mqttOf(dependencies, guard),
     layout: UNSHARED_LAYOUT,
+    uptime: {
+      load: () => guard.read(() => dependencies.uptime.current()),
+      record: () => guard.write(() => dependencies.uptime.record()),
+    },
     policies: {
       load: () => guard.read(dependencies.loadPolicies),
       save: (document, expected) =>
@@ -144,7 +150,8 @@ function logOf(dependencies: StorePortsDependencies, guard: Guard, sync: SharedS
   return {
     commit: (appends) => committing(dependencies, appends, () => sync.commit(appends)),
     trim: (streamId, before) => guard.change(() => writer.call('trim', streamId, before)),
-    retain: (streamId, nowMs) => guard.change(() => writer.call('retain', streamId, nowMs)),
+    retain: (streamId, nowMs) =>
+      guard.change(() => writer.call('retain', streamId, { nowMs, isChange: true })),
     setFencingToken: (streamId, token) =>
       guard.change(() => writer.call('setFencingToken', streamId, token)),
     tail: (stream) => guard.read(() => reader.tail(stream)),

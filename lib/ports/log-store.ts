@@ -222,8 +222,8 @@ export interface LogStore extends TailWrites {
   mayHaveKeys(stream: StreamName, nowMs: number): Promise<boolean>;
 
   /**
-   * Applies retention at `nowMs` (SPEC T1-T8, core's `planRetention`). A commit that opens a segment also does so
-   * before it resolves. Returns undefined if the stream is gone.
+   * Applies retention at `nowMs` after a change of settings (SPEC T1-T8, core's `planRetention`), so `max_age` does not
+   * wait (SPEC CL9). A commit that opens a segment also applies it before it resolves. Returns undefined if the stream is gone.
    */
   retain(streamId: StreamId, nowMs: number): Promise<Retained | undefined>;
 }

@@ -16,6 +16,7 @@ import type { Schedules } from './schedules.ts';
 import type { SuperStreams } from './super-streams.ts';
 import type { Telemetry } from './telemetry.ts';
 import type { Timers } from './timers.ts';
+import type { UptimeStore } from './uptime.ts';
 
 export interface StorePorts {
   readonly log: LogStore;
@@ -30,6 +31,7 @@ export interface StorePorts {
   readonly policies: Policies;
   readonly mqtt: MqttItems;
   readonly layout: Layout;
+  readonly uptime: UptimeStore;
   /** Rejects while the disk fails every write. Absent from a store without a disk. */
   readonly checkWrites?: (() => Promise<void>) | undefined;
 }
@@ -41,4 +43,6 @@ export interface StoreDependencies {
   readonly telemetry: Telemetry;
   /** The interval between maintenance runs. Defaults to a minute. */
   readonly maintainEveryMs?: number | undefined;
+  /** A longer time between two records of uptime is a stop. 0 for a function. By default there is no limit. */
+  readonly pauseMsMax?: number | undefined;
 }

@@ -56,6 +56,7 @@ export function createComponents(dependencies: ComponentDependencies): Component
     schedules: store.schedules,
     scheduleAlarm: new DueAlarm(clock),
     layout: store.layout,
+    uptime: store.uptime,
     checkWrites: store.checkWrites,
     groupWatches,
     receiveBatchers: new ReceiveBatchers({

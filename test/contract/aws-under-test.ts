@@ -20,6 +20,7 @@ const telemetry = {
   error(event: string, details: object) {
     throw new Error(event, { cause: details });
   },
+  warn() {},
 };
 
 /** The clock starts at 0, so no message ages until a test advances it. */
@@ -30,7 +31,8 @@ export function awsStoreUnderTest(
   const store = createAwsStore({
     table,
     objects,
-    clock,
+    // Tests set the clock to let time pass, which is no downtime.
+    clock: { ...clock, elapsedMs: clock.nowMs },
     random: createSystemRandom(),
     telemetry,
     meter: createPrometheusMeter(),
@@ -39,7 +41,10 @@ export function awsStoreUnderTest(
   return {
     ...store,
     clock,
-    restart: async () => awsStoreUnderTest({ table, objects, ...(close && { close }) }, clock),
+    async restart() {
+      await store.uptime.record();
+      return awsStoreUnderTest({ table, objects, ...(close && { close }) }, clock);
+    },
     close: async () => await close?.(),
   };
 }

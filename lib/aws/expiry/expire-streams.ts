@@ -23,7 +23,7 @@ import { registryKey, tailKey, tombstoneKey } from '../shared/table-key.ts';
 import { deleteWithTombstone } from '../streams/create-stream.ts';
 import { type CachedStream, streamStateOf } from '../streams/stream-loader.ts';
 import { loadCountdown, saveCountdown } from './countdown-item.ts';
-import { findReferences } from './find-references.ts';
+import { findReferences, type SearchedStream } from './find-references.ts';
 
 /** They are read in a few seconds, and share one search for references. */
 export const EXPIRIES_PER_BATCH = 2_000;
@@ -83,10 +83,20 @@ function startSurvey(context: AwsContext, ids: ReadonlySet<StreamId>): Survey {
   const references = inspected.then((all) =>
     findReferences(
       context,
-      all.flatMap((one) => one?.stream.tail.streamId ?? []),
+      all.flatMap((one) => (one ? searchedStream(one) : [])),
     ),
   );
   return { candidates, references };
+}
+
+/** Delays are counted only while a stream has the setting, and a restore can lose a count. */
+function searchedStream({ stream, binds }: Candidate): SearchedStream {
+  const isCounted = stream.tail.epoch === 1 && !stream.restores?.length;
+  return {
+    id: stream.tail.streamId,
+    isUnbound: isCounted && binds === undefined,
+    isUndelayed: isCounted && !stream.tail.delays,
+  };
 }
 
 /** Schedules the next check of a stream that is no candidate, if it needs one. */
@@ -97,11 +107,13 @@ async function inspect(context: AwsContext, id: StreamId): Promise<Candidate | u
   if (stream === undefined || afterMs === undefined) return undefined;
   const state = streamStateOf(stream);
   const stored = await loadCountdown(table, id);
+  const uptime = await context.uptime.load();
   const { countdown, isOver } = advanceCountdown(stored, {
     state,
     afterMs,
     nowMs: clock.nowMs(),
-    storeMs: context.tableTimeMs(),
+    uptime,
+    isOnTable: true,
   });
   if (!isOver) {
     await schedule(context, id, countdown);

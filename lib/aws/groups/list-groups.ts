@@ -11,8 +11,10 @@ import { retentionFloorOf } from '../../core/groups/group-state.ts';
 import { type HoldingClass, holdingClasses, holdsRetention } from '../../core/groups/retry-hold.ts';
 import type { Offset, StreamId } from '../../core/log/ids.ts';
 import type { RetentionHolder } from '../../core/log/retention.ts';
+import { endOfDisuse, type Uptime } from '../../core/uptime.ts';
 import type { GroupEntry, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import type { AwsContext } from '../aws-context.ts';
 import { textOf } from '../shared/attribute.ts';
 import type { Item, Table } from '../shared/table.ts';
 import { groupListPartition, hotKey, tailKey } from '../shared/table-key.ts';
@@ -57,7 +59,7 @@ export function listGroupNames(
 }
 
 export async function loadHolders(
-  context: TableContext,
+  context: TableContext & Pick<AwsContext, 'uptime'>,
   { name, tail: { streamId, first } }: CachedStream,
   adjust = (settings: GroupSettings): GroupSettings => settings,
 ): Promise<readonly RetentionHolder[]> {
@@ -68,22 +70,20 @@ export async function loadHolders(
     .map((item) => decodeGroupItem(item, streamId))
     .map((entry) => ({ ...entry, settings: adjust(entry.settings) }));
   const holders: RetentionHolder[] = [];
-  for (const { entry, hot } of await withHot(table, entries))
-    if (hot !== undefined) holders.push(await holderOf(context, { entry, ...hot }, first));
+  let uptime: Uptime | undefined;
+  for (const { entry, hot } of await withHot(table, entries)) {
+    if (hot === undefined) continue;
+    const committed = Math.max(await lowestHeld(context, { entry, ...hot }, first), first);
+    const inactiveAfterMs = entry.push ? undefined : entry.settings.inactiveAfterMs;
+    if (inactiveAfterMs === undefined) {
+      holders.push({ group: entry.name, committed });
+      continue;
+    }
+    uptime ??= await context.uptime.load();
+    const inactiveAtMs = endOfDisuse(uptime, hot.state.usedMs, inactiveAfterMs);
+    holders.push({ group: entry.name, committed, inactiveAtMs });
+  }
   return holders;
-}
-
-async function holderOf(
-  context: TableContext,
-  { entry, state }: StoredGroup,
-  first: Offset,
-): Promise<RetentionHolder> {
-  const inactiveAfterMs = entry.push ? undefined : entry.settings.inactiveAfterMs;
-  return {
-    group: entry.name,
-    committed: Math.max(await lowestHeld(context, { entry, state }, first), first),
-    ...(inactiveAfterMs !== undefined && { inactiveAtMs: state.usedMs + inactiveAfterMs }),
-  };
 }
 
 const RETRY_SCANS_MAX = 4;

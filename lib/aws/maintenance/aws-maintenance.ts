@@ -18,7 +18,7 @@ import { advanceHorizon } from '../publish/fence-ulid.ts';
 import { collectObjects } from '../segments/collect-objects.ts';
 import { draftSegment } from '../segments/draft-segment.ts';
 import { indexKeys } from '../segments/index-keys.ts';
-import { maintainSegments } from '../segments/maintain-segments.ts';
+import { maintainSegments, type SegmentMaintenance } from '../segments/maintain-segments.ts';
 import { removeDropped } from '../segments/remove-dropped.ts';
 import { removePacked } from '../segments/remove-packed.ts';
 import { hexValue, numberValue } from '../shared/attribute.ts';
@@ -32,12 +32,7 @@ import { type DueItem, type DueKind, deleteDue, findDue, laterMs, putDue } from 
 import { MarkerSweep } from './sweep-markers.ts';
 import { dueTombstones, sweepTombstone } from './sweep-streams.ts';
 
-interface WorkDone {
-  /** When to run the task again. */
-  readonly againMs?: number;
-  /** The tail's new work version, if messages were dropped. */
-  readonly workVersion?: number;
-}
+type WorkDone = SegmentMaintenance;
 
 type DerivedWork = 'drafts' | 'keys';
 
@@ -65,12 +60,23 @@ export function createAwsMaintenance(context: AwsContext): Maintenance {
       return 1;
     }
   }
+  /** Returns the number of failures. Without the record, periods of disuse only grow longer. */
+  async function recordUptime(signal: AbortSignal): Promise<number> {
+    try {
+      if (!signal.aborted) await context.uptime.record();
+      return 0;
+    } catch (error) {
+      context.telemetry.error('maintenance_failed', { error });
+      return 1;
+    }
+  }
   return {
     async run(signal) {
+      const unrecorded = await recordUptime(signal);
       const work = [new DueRun(context, signal).run(), sweepMarkers(signal)] as const;
       await Promise.allSettled(work);
       const [report, failures] = await Promise.all(work);
-      return { ...report, failed: report.failed + failures };
+      return { ...report, failed: report.failed + failures + unrecorded };
     },
   };
 }
@@ -124,6 +130,8 @@ class DueRun {
   readonly #signal: AbortSignal;
   /** Due times of failed tasks, by id. They stay due but are not retried in this run. */
   readonly #failed = new Map<string, number>();
+  /** The ids of tasks that stay due for a later run, without being late. */
+  readonly #waiting = new Set<string>();
   readonly #trimmed = new Set<StreamId>();
   /** The unfinished tasks of the latest listing, by id and oldest first. */
   #left = new Map<string, DueTask>();
@@ -202,7 +210,9 @@ class DueRun {
       const kept = [...this.#left.values()].filter(
         ({ kind }) => kind === 'tombstone' && !withTombstones,
       );
-      const tasks = [...due, ...kept].filter(({ id }) => !this.#failed.has(id));
+      const tasks = [...due, ...kept].filter(
+        ({ id }) => !this.#failed.has(id) && !this.#waiting.has(id),
+      );
       this.#left = new Map(tasks.sort((a, b) => a.dueMs - b.dueMs).map((task) => [task.id, task]));
     } catch (error) {
       if (!this.#signal.aborted) throw error;
@@ -245,9 +255,8 @@ class DueRun {
     return [...tombstones, ...items];
   }
 
-  /** Order matters: reschedule, bump the work version, then delete the task (PROTOCOL R14). */
   async #perform(item: DueItem, batch: ExpiryBatch): Promise<void> {
-    const { kind, streamId } = item;
+    const { kind } = item;
     const context = this.#context;
     if (kind === 'super_stream') {
       await sweepSuperStream(context, item);
@@ -261,10 +270,18 @@ class DueRun {
     if (kind === 'expiry') return await this.#expire(item, batch);
     if (kind === 'consumers') return await this.#evictConsumers(item);
     if (isDerived(kind)) return await this.#derive(item);
+    await this.#workOnTail(item, kind);
+  }
+
+  /** Order matters: reschedule, bump the work version, then delete the task (PROTOCOL R14). */
+  async #workOnTail(item: DueItem, kind: TailWork): Promise<void> {
+    const { streamId } = item;
+    const context = this.#context;
     const stream = await context.streams.loadById(streamId);
     if (stream !== undefined) {
-      const { againMs, workVersion } = await WORK[kind](context, stream);
+      const { againMs, workVersion, isWaiting } = await WORK[kind](context, stream);
       if (workVersion !== undefined) this.#trimmed.add(streamId);
+      if (isWaiting) return void this.#waiting.add(idOf(item));
       if (againMs !== undefined) await putDue(context, { kind, streamId, dueMs: againMs });
       // New work may rely on this item, so keep it if the version changed.
       if (!(await endWork(context, stream, workVersion ?? stream.tail.workVersion))) return;

@@ -16,6 +16,8 @@ import { sealedFrom } from './stream-segments.ts';
 export interface SegmentMaintenance {
   /** When to run again. */
   readonly againMs?: number;
+  /** The task must stay as it is, for a later run. A new one would be dated by a clock that is in doubt. */
+  readonly isWaiting?: true;
   /** The tail's new work version, if messages were dropped. */
   readonly workVersion?: number;
 }
@@ -38,7 +40,11 @@ export async function maintainSegments(
   const times = [hasMore ? clock.nowMs() : undefined, retained?.expiresMs, packing.againMs];
   const dueTimes = times.filter((time) => time !== undefined);
   const againMs = dueTimes.length > 0 ? { againMs: Math.min(...dueTimes) } : {};
-  return { ...againMs, ...advancedVersion(stream, retained) };
+  return {
+    ...againMs,
+    ...(retained?.isWaiting && { isWaiting: true }),
+    ...advancedVersion(stream, retained),
+  };
 }
 
 /** Accounts only for this run's increment. Any other may stand for new work. */

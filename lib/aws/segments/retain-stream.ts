@@ -7,10 +7,11 @@ import { offset } from '../../core/log/ids.ts';
 import {
   evaluateSegment,
   groupRecheckMs,
+  nextRetentionMs,
   type RetentionInput,
-  type RetentionVerdict,
 } from '../../core/log/retention.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
+import { isAgeInDoubt } from '../../core/uptime.ts';
 import type { Retained } from '../../ports/log-store.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
@@ -28,11 +29,15 @@ export interface RetentionPoint {
   /** Defaults to the tail's. When a segment opens, it is the end of the opening publish. */
   readonly next?: number;
   readonly bytes?: number;
+  /** The settings have just changed, so `max_age` does not wait. */
+  readonly isChange?: boolean;
 }
 
 export interface RetainedStream extends Retained {
   /** When to evaluate the oldest remaining segment again. */
-  readonly expiresMs?: number;
+  readonly expiresMs?: number | undefined;
+  /** `max_age` waits, because the clock is in doubt. */
+  readonly isWaiting?: boolean;
   /** The tail's new work version, if `first` advanced. */
   readonly workVersion?: number;
 }
@@ -46,8 +51,7 @@ export async function retainStream(
   const { streamId, first: before } = from.tail;
   let stream: CachedStream | undefined = from;
   for (let attempts = 0; attempts < ATTEMPTS_MAX && stream !== undefined; attempts++) {
-    const { dropBelow, expiresMs } = await planDrop(context, stream, moment);
-    const expiry = expiresMs === undefined ? {} : { expiresMs };
+    const { dropBelow, ...expiry } = await planDrop(context, stream, moment);
     const { first } = stream.tail;
     if (dropBelow <= first) return { first, dropped: first - before, ...expiry };
     const advanced = await advanceFirst(context, stream, {
@@ -64,15 +68,14 @@ export async function retainStream(
   throw unavailableError(`retention conflicted with other updates ${ATTEMPTS_MAX} times`);
 }
 
-interface Drop {
+interface Drop extends Pick<RetainedStream, 'expiresMs' | 'isWaiting'> {
   readonly dropBelow: number;
-  readonly expiresMs?: number | undefined;
 }
 
 async function planDrop(
   context: AwsContext,
   stream: CachedStream,
-  { nowMs, next = stream.tail.next, bytes = stream.tail.bytes }: RetentionPoint,
+  { nowMs, next = stream.tail.next, bytes = stream.tail.bytes, isChange }: RetentionPoint,
 ): Promise<Drop> {
   const { table, telemetry } = context;
   const { tail, settings } = stream;
@@ -81,11 +84,13 @@ async function planDrop(
   let dropBelow = 0;
   if (max_age === null && max_length === null && max_length_bytes === null) return { dropBelow };
   const free: RetentionInput = { settings: effective, next, bytes, nowMs, holders: [] };
-  const held = inputWithGroups(context, stream, free);
+  let complete: RetentionInput | undefined;
   for await (const segment of sealedSegments(table, tail.streamId, tail.first)) {
-    const unconstrained = evaluateSegment(segment, free);
-    const verdict =
-      unconstrained.kind === 'drop' ? evaluateSegment(segment, await held()) : unconstrained;
+    let verdict = evaluateSegment(segment, free);
+    if (verdict.kind === 'drop') {
+      complete ??= await completeInput(context, stream, { free, isChange });
+      verdict = evaluateSegment(segment, complete);
+    }
     if (verdict.kind === 'keep') {
       // Missing metadata blocks retention for good, unless the segment was simply sealed after
       // `next`.
@@ -93,7 +98,8 @@ async function planDrop(
       if (isUnknown) telemetry.error('segment_unknown', unknown(tail, segment));
       return {
         dropBelow,
-        expiresMs: againMs(verdict, nowMs + groupRecheckMs(context.maintainEveryMs)),
+        expiresMs: nextRetentionMs(verdict, nowMs + groupRecheckMs(context.maintainEveryMs)),
+        isWaiting: verdict.why === 'clock',
       };
     }
     dropBelow = segment.end;
@@ -101,26 +107,20 @@ async function planDrop(
   return { dropBelow };
 }
 
-/** Loads the groups' positions on first use. */
-function inputWithGroups(
+/** Adds what can keep a segment that is over a limit. That costs reads, so it is loaded only for such a segment. */
+async function completeInput(
   context: AwsContext,
   stream: CachedStream,
-  free: RetentionInput,
-): () => Promise<RetentionInput> {
-  const isFree = stream.tail.groups === 0 || free.settings.allow_drop_past_committed;
-  let held: RetentionInput | undefined = isFree ? free : undefined;
-  return async () => {
-    held ??= { ...free, holders: await loadHolders(context, stream) };
-    return held;
+  { free, isChange }: { readonly free: RetentionInput; readonly isChange: boolean | undefined },
+): Promise<RetentionInput> {
+  const { settings, nowMs } = free;
+  const isFree = stream.tail.groups === 0 || settings.allow_drop_past_committed;
+  const mayWait = settings.max_age !== null && !isChange;
+  return {
+    ...free,
+    holders: isFree ? [] : await loadHolders(context, stream),
+    isAgeInDoubt: mayWait && isAgeInDoubt(await context.uptime.load(), nowMs),
   };
-}
-
-function againMs(
-  verdict: Extract<RetentionVerdict, { kind: 'keep' }>,
-  recheckAtMs: number,
-): number | undefined {
-  if (verdict.why === 'held') return recheckAtMs;
-  return verdict.why === 'within-limits' ? verdict.expiresMs : undefined;
 }
 
 function unknown({ streamId }: CachedStream['tail'], { first }: SealedSegment) {

@@ -47,7 +47,7 @@ export function createAwsLog(context: AwsContext): LogStore {
     mayHaveKeys: (name, nowMs) => mayHaveKeys(context, name, nowMs),
     async retain(streamId, nowMs) {
       const stream = await context.streams.loadById(streamId);
-      const retained = stream && (await retainStream(context, stream, { nowMs }));
+      const retained = stream && (await retainStream(context, stream, { nowMs, isChange: true }));
       return retained && { first: retained.first, dropped: retained.dropped };
     },
     ...createTailWrites(context),

@@ -4,6 +4,7 @@
  */
 import { isAhead } from '../clock-skew.ts';
 import type { GroupSettings } from '../groups/group.ts';
+import { endOfDisuse, type Uptime } from '../uptime.ts';
 import { isHiddenStream } from './ids.ts';
 import type { RetentionHolder } from './retention.ts';
 import { effectiveSettings, type StreamSettings } from './settings.ts';
@@ -33,8 +34,9 @@ export interface ExpiryCheck {
   readonly state: StreamState;
   readonly afterMs: number;
   readonly nowMs: number;
-  /** The time by the store's own clock, if it has one. A countdown must pass on both clocks. */
-  readonly storeMs?: number;
+  readonly uptime: Uptime;
+  /** On a table, a check is also late if downtime delayed it. */
+  readonly isOnTable: boolean;
 }
 
 const STEPS_MS = [3_600_000, 600_000, 60_000, 10_000, 1_000];
@@ -66,15 +68,15 @@ function restoredMsOf({ restores }: StreamState): number | undefined {
 /** If `isOver`, the stream is deleted unless it has an obstacle. `nowMs` must be read after `state`. */
 export function advanceCountdown(
   stored: Countdown | undefined,
-  { state, afterMs, nowMs, storeMs = 0 }: ExpiryCheck,
+  { state, afterMs, nowMs, uptime, isOnTable }: ExpiryCheck,
 ): { readonly countdown: Countdown; readonly isOver: boolean } {
   const waitFrom = (sinceMs: number, more?: Partial<Countdown>) => {
-    const checkMs = nextCheckMs(sinceMs + afterMs, afterMs);
+    const checkMs = nextCheckMs(endOfDisuse(uptime, sinceMs, afterMs), afterMs);
     const seen = { next: state.next, revision: state.revision, restoredMs: restoredMsOf(state) };
     const countdown = { ...seen, ...more, sinceMs, checkMs };
     return { countdown, isOver: false };
   };
-  const startMs = Math.max(nowMs, state.timeMs, storeMs);
+  const startMs = Math.max(nowMs, state.timeMs, nowMs + uptime.skewMs);
   if (stored === undefined) return waitFrom(startMs);
   if (!isCurrent(stored, state)) {
     // This clock is behind too. The outdated countdown stays, so that a later check starts the new one.
@@ -82,17 +84,12 @@ export function advanceCountdown(
       return { countdown: { ...stored, checkMs: stored.sinceMs }, isOver: false };
     return waitFrom(startMs);
   }
-  const overMs = nowMs - stored.sinceMs - afterMs;
-  if (overMs < 0) return waitFrom(stored.sinceMs, stored);
-  const aheadMs = storeMs > 0 && isAhead(nowMs, storeMs) ? nowMs - storeMs : 0;
-  if (overMs < aheadMs) {
-    const checkMs = nextCheckMs(stored.sinceMs + afterMs + aheadMs, afterMs);
-    return { countdown: { ...stored, checkMs }, isOver: false };
-  }
-  // Either the countdown began on a clock that was behind, or the service was down and accepted no publishes.
-  const isLate = overMs - aheadMs > LATE_MS_MIN + afterMs / 10;
+  const endMs = endOfDisuse(uptime, stored.sinceMs, afterMs);
+  const lateMs = nowMs + Math.min(uptime.skewMs, 0) - (isOnTable ? stored.checkMs : endMs);
+  const isLate = lateMs > LATE_MS_MIN + afterMs / STEPS_MIN;
   if (isLate && !stored.isRepeated && !stored.obstacle)
     return waitFrom(startMs, { isRepeated: true });
+  if (nowMs < endMs) return waitFrom(stored.sinceMs, stored);
   return { countdown: stored, isOver: true };
 }
 

@@ -29,7 +29,10 @@ export interface RetentionInput {
   /** The stream's next offset and logical bytes, including the chunk that opens a segment. */
   readonly next: number;
   readonly bytes: number;
+  /** By the clock of the process. A stream's timestamps never go back, so they can be ahead of it. */
   readonly nowMs: number;
+  /** `max_age` waits (SPEC CL9). */
+  readonly isAgeInDoubt?: boolean;
   readonly holders: readonly RetentionHolder[];
 }
 
@@ -40,6 +43,8 @@ export type RetentionVerdict =
   /** `expiresMs` is when `max_age` will drop the segment, if set. */
   | { readonly kind: 'keep'; readonly why: 'within-limits'; readonly expiresMs?: number }
   | { readonly kind: 'keep'; readonly why: 'unknown' }
+  /** It has reached `max_age` by a clock that is in doubt. */
+  | { readonly kind: 'keep'; readonly why: 'clock'; readonly expiresMs: number }
   /** Over a limit, but these groups have not finished the segment. */
   | {
       readonly kind: 'keep';
@@ -60,8 +65,9 @@ export function evaluateSegment(
   const limit = limitReached({ ...segment, bytesThrough, lastTimeMs }, context);
   if (limit === undefined) {
     const { max_age: ageMs } = context.settings;
-    const expiry = ageMs === null ? {} : { expiresMs: lastTimeMs + ageMs };
-    return { kind: 'keep', why: 'within-limits', ...expiry };
+    if (ageMs === null) return { kind: 'keep', why: 'within-limits' };
+    const expiresMs = lastTimeMs + ageMs;
+    return { kind: 'keep', why: expiresMs <= context.nowMs ? 'clock' : 'within-limits', expiresMs };
   }
   const heldBy = holdersOf(segment, context);
   return heldBy.length > 0 ? { kind: 'keep', why: 'held', limit, heldBy } : { kind: 'drop', limit };
@@ -77,10 +83,10 @@ function limitReached(
     readonly bytesThrough: number;
     readonly lastTimeMs: number;
   },
-  { settings, next, bytes, nowMs }: RetentionInput,
+  { settings, next, bytes, nowMs, isAgeInDoubt }: RetentionInput,
 ): RetentionLimit | undefined {
   const { max_age, max_length, max_length_bytes } = settings;
-  if (max_age !== null && lastTimeMs <= nowMs - max_age) return 'max_age';
+  if (max_age !== null && !isAgeInDoubt && lastTimeMs <= nowMs - max_age) return 'max_age';
   if (max_length !== null && next - end >= max_length) return 'max_length';
   if (max_length_bytes !== null && bytes - bytesThrough >= max_length_bytes) {
     return 'max_length_bytes';
@@ -130,6 +136,15 @@ export function keptDelivery<Delivery extends { readonly offset: number; readonl
   const end = delivery.offset + delivery.count;
   if (first <= delivery.offset) return delivery;
   return first < end ? { ...delivery, offset: first, count: end - first } : undefined;
+}
+
+/** When to evaluate a kept segment again. That is in the past while the clock is in doubt, because it may be set back. */
+export function nextRetentionMs(
+  verdict: RetentionVerdict,
+  recheckAtMs: number,
+): number | undefined {
+  if (verdict.kind === 'drop' || verdict.why === 'unknown') return undefined;
+  return verdict.why === 'held' ? recheckAtMs : verdict.expiresMs;
 }
 
 const GROUP_RECHECK_MS_MAX = 60_000;

@@ -39,6 +39,7 @@ import {
 import { expireClaims, nextStructure } from '../groups/plan-maintenance.ts';
 import { parkNewRows } from '../groups/plan-parking.ts';
 import { type Offset, offset } from '../log/ids.ts';
+import { endOfDisuse, type Uptime } from '../uptime.ts';
 import { creditOf } from './credit.ts';
 import { leadingRuns, type WaitingRun, waitingRow, waitingRuns } from './queue-order.ts';
 import {
@@ -361,18 +362,17 @@ export function withUse(view: QueueView, change: GroupChange): GroupChange {
     : change;
 }
 
-/** When the queue is deleted unless it is used. Open claims and unsent dead letters keep it. */
-export function abandonedAtMs(view: QueueView): number {
+/** When the queue is deleted unless it is used. Open claims and unsent dead letters keep it. Without `uptime`, the earliest time. */
+export function abandonedAtMs(view: QueueView, uptime?: Uptime): number {
   const { settings, state } = view;
   const expiresMs = settings.queue?.expiresMs;
   // A clock that is behind may yet be corrected in steps, so it ends only an empty queue.
   const usedMs = expiresMs && depthOf(view) > 0 ? view.queue.usedMs : idleSinceMs(view);
-  return expiresMs &&
-    usedMs &&
+  const isIdle =
     state.claims.size === 0 &&
     !state.lanes &&
     state.totals.dead === 0 &&
-    plansOf(state.outbox).length === 0
-    ? usedMs + expiresMs
-    : Number.POSITIVE_INFINITY;
+    plansOf(state.outbox).length === 0;
+  if (!expiresMs || !usedMs || !isIdle) return Number.POSITIVE_INFINITY;
+  return uptime ? endOfDisuse(uptime, usedMs, expiresMs) : usedMs + expiresMs;
 }

@@ -1,6 +1,7 @@
 /** Implements the `Groups` port on SQLite, without caching. */
 import type { StreamId } from '../../core/log/ids.ts';
 import type { GroupKey, Groups } from '../../ports/groups.ts';
+import type { FolderUptime } from '../maintenance/folder-uptime.ts';
 import type { WakeUps } from '../push/embedded-push.ts';
 import type { Guard } from '../shared/guard.ts';
 import type { LogReader } from '../streams/log-reader.ts';
@@ -11,6 +12,7 @@ import type { GroupHolders, GroupTable } from './group-table.ts';
 export interface GroupDependencies {
   readonly groups: GroupTable;
   readonly holders: GroupHolders;
+  readonly uptime: FolderUptime;
   readonly reader: LogReader;
   readonly writer: StoreWriter;
   readonly wakeUps: WakeUps;
@@ -20,7 +22,7 @@ export interface GroupDependencies {
 const ROOT_SIZE = 256;
 
 export function createGroups(
-  { groups, holders, reader, writer, wakeUps }: GroupDependencies,
+  { groups, holders, uptime, reader, writer, wakeUps }: GroupDependencies,
   guard: Guard,
   sync: SharedSync,
 ): Groups {
@@ -82,7 +84,7 @@ export function createGroups(
         const stream = reader.byId(streamId);
         if (stream === undefined) return [];
         const { first } = stream.state;
-        return holders.of(stream.no, { first, end: Number.MAX_SAFE_INTEGER });
+        return holders.of(stream.no, { first, end: Number.MAX_SAFE_INTEGER }, uptime.current());
       }),
   };
 }

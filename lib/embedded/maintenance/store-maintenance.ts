@@ -18,7 +18,6 @@ import type { Packer } from '../segments/packer.ts';
 import type { SegmentFiles } from '../segments/segment-files.ts';
 import type { Ballast } from '../sqlite/disk-space.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
-import { ExpiryClock } from './expiry-clock.ts';
 import type { HistorySample } from './history-sample.ts';
 import type { LeftoverFiles } from './leftover-files.ts';
 
@@ -68,12 +67,11 @@ export function createMaintenance(
   let hasLeftovers = dependencies.packing !== undefined;
   let isWanted = false;
   let wake: (() => void) | undefined;
-  const expiryClock = new ExpiryClock(dependencies);
 
   const runOnce = async (signal: AbortSignal) => {
     const run = new MaintenanceRun(dependencies, signal);
     if (hasLeftovers) hasLeftovers = !(await run.removeLeftovers());
-    await run.expireStreams(expiryClock);
+    await run.expireStreams();
     const report = await run.finish();
     if (report.failed > 0) hasLeftovers = dependencies.packing !== undefined;
     return report;
@@ -129,18 +127,15 @@ class MaintenanceRun {
     return isThrough;
   }
 
-  async expireStreams(expiryClock: ExpiryClock): Promise<void> {
+  async expireStreams(): Promise<void> {
     const { due, clock } = this.#dependencies;
-    // Reading the expiry clock writes, which a store without such a stream need not do.
-    if (this.#signal.aborted || !due.toExpire(BEGINNING, Number.MAX_SAFE_INTEGER)) return;
-    await this.#attempt(() => expiryClock.nowMs().then(() => 0));
     const dueByMs = clock.nowMs();
     const endMs = clock.elapsedMs() + EXPIRY_MS_MAX;
     for (let cursor = BEGINNING; !this.#signal.aborted && clock.elapsedMs() < endMs; ) {
       const stream = due.toExpire(cursor, dueByMs);
       if (stream === undefined) return;
       cursor = stream;
-      await this.#attempt(async () => this.#expire(stream, await expiryClock.nowMs()), stream.name);
+      await this.#attempt(() => this.#expire(stream), stream.name);
     }
   }
 
@@ -207,12 +202,14 @@ class MaintenanceRun {
     return 1;
   }
 
-  async #expire({ streamId }: DueStream, nowMs: number): Promise<number> {
-    const { writer, removed } = this.#dependencies;
-    const isRemoved = await writer.call('expire', streamId, nowMs).catch((error: unknown) => {
-      removed();
-      throw error;
-    });
+  async #expire({ streamId }: DueStream): Promise<number> {
+    const { writer, clock, removed } = this.#dependencies;
+    const isRemoved = await writer
+      .call('expire', streamId, clock.nowMs())
+      .catch((error: unknown) => {
+        removed();
+        throw error;
+      });
     if (isRemoved) {
       removed();
       this.#expired++;
@@ -223,7 +220,7 @@ class MaintenanceRun {
 
   async #retain({ streamId, name }: DueStream): Promise<number> {
     const { writer, clock, changed } = this.#dependencies;
-    const retained = await writer.call('retain', streamId, clock.nowMs());
+    const retained = await writer.call('retain', streamId, { nowMs: clock.nowMs() });
     changed(name);
     if (retained !== undefined && retained.dropped > 0) this.#trimmed.add(streamId);
     return 1;

@@ -200,7 +200,8 @@ export class CommitWriter {
     if (chunks.length + plan.changed.size + held.length + plan.recordedKeys.length > 0) {
       const first = plan.outcomes.findIndex(({ kind }) => kind === 'stored' || kind === 'held');
       const createdMs = appends[first]?.timeMs ?? 0;
-      const no = this.#store({ stream, before, plan, chunks, createdMs });
+      const nowMs = appends.reduce((latestMs, { timeMs }) => Math.max(latestMs, timeMs), 0);
+      const no = this.#store({ stream, before, plan, chunks, createdMs, nowMs });
       for (const one of held) this.#delayed.insert(no, one);
       if (hasNewPublishers && plan.changed.size > 0) this.#evictPublishers(no);
     }
@@ -218,8 +219,10 @@ export class CommitWriter {
     readonly chunks: readonly PlacedChunk[];
     /** Used if the commit creates the stream. */
     readonly createdMs: number;
+    /** By the clock. The timestamps of the chunks can be ahead of it. */
+    readonly nowMs: number;
   }): number {
-    const { stream, before, plan, chunks, createdMs } = change;
+    const { stream, before, plan, chunks, createdMs, nowMs } = change;
     const { state, changed } = plan;
     assert(state !== undefined, 'the commit stores messages in a stream that does not exist');
     const no = before?.no ?? this.#streams.insert({ name: stream, createdMs, state });
@@ -228,7 +231,12 @@ export class CommitWriter {
     // If every message was deduplicated by value, only the publisher's record and the keys change.
     if (chunks.length > 0) this.#runs.append(no, chunks);
     const kept =
-      opened === undefined ? state : this.#dependencies.retention.apply(no, state, opened);
+      opened === undefined
+        ? state
+        : this.#dependencies.retention.apply(no, state, {
+            ...opened,
+            nowMs: Math.min(opened.nowMs, nowMs),
+          });
     this.#streams.save(no, kept);
     if (kept.next !== before?.state.next)
       this.#streams.expiry.changed(no, kept.settings, kept.timeMs);

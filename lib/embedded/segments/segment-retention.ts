@@ -4,11 +4,13 @@
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { offset } from '../../core/log/ids.ts';
-import { groupRecheckMs, planRetention, type RetentionPlan } from '../../core/log/retention.ts';
+import { groupRecheckMs, nextRetentionMs, planRetention } from '../../core/log/retention.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import { applyTrim, type StreamState } from '../../core/log/stream-state.ts';
+import { isAgeInDoubt } from '../../core/uptime.ts';
 import { GroupHolders } from '../groups/group-table.ts';
 import type { RemovalQueue } from '../maintenance/removal-queue.ts';
+import { UptimeTable } from '../maintenance/uptime-table.ts';
 import { SegmentTable } from './segment-table.ts';
 
 /** The stream's next offset, its logical bytes and the time at which retention is evaluated. */
@@ -16,6 +18,8 @@ export interface RetentionMoment {
   readonly next: number;
   readonly bytes: number;
   readonly nowMs: number;
+  /** The settings have just changed, so `max_age` does not wait. */
+  readonly isChange?: boolean;
 }
 
 export class SegmentRetention {
@@ -23,6 +27,7 @@ export class SegmentRetention {
   readonly #due: RetentionTable;
   readonly #removals: RemovalQueue;
   readonly #groups: GroupHolders;
+  readonly #uptime: UptimeTable;
   readonly #recheckMs: number;
 
   constructor(database: DatabaseSync, removals: RemovalQueue, maintainEveryMs?: number) {
@@ -30,32 +35,29 @@ export class SegmentRetention {
     this.#segments = new SegmentTable(database);
     this.#due = new RetentionTable(database);
     this.#removals = removals;
+    this.#uptime = new UptimeTable(database);
     this.#groups = new GroupHolders(database);
   }
 
   /** Returns the state to save, in which `first` may have advanced. */
   apply(no: number, state: StreamState, moment: RetentionMoment): StreamState {
     const active = state.segment?.first ?? 0;
+    const uptime = this.#uptime.current();
     const plan = planRetention(this.#segments.sealed(no, state.first, active), {
       ...moment,
       settings: effectiveSettings(state.settings),
-      holders: this.#groups.of(no, { first: state.first, end: active }),
+      isAgeInDoubt: !moment.isChange && isAgeInDoubt(uptime, moment.nowMs),
+      holders: this.#groups.of(no, { first: state.first, end: active }, uptime),
     });
-    this.#due.set(no, expiryOf(plan, moment.nowMs + this.#recheckMs));
+    this.#due.set(
+      no,
+      plan.kept && nextRetentionMs(plan.kept.verdict, moment.nowMs + this.#recheckMs),
+    );
     if (plan.dropBelow === undefined) return state;
 
     this.#removals.addBelow(no, plan.dropBelow);
     return applyTrim(state, offset(plan.dropBelow));
   }
-}
-
-/** Returns the time of the next retention check. */
-function expiryOf({ kept }: RetentionPlan, recheckAtMs: number): number | undefined {
-  const verdict = kept?.verdict;
-  if (verdict?.kind === 'keep' && verdict.why === 'held') return recheckAtMs;
-  return verdict?.kind === 'keep' && verdict.why === 'within-limits'
-    ? verdict.expiresMs
-    : undefined;
 }
 
 /**

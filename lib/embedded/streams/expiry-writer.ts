@@ -8,7 +8,9 @@ import {
   postponed,
 } from '../../core/log/expiry.ts';
 import type { StreamId } from '../../core/log/ids.ts';
+import type { UptimeRecord } from '../../core/uptime.ts';
 import { GroupHolders } from '../groups/group-table.ts';
+import { UptimeTable } from '../maintenance/uptime-table.ts';
 import { transact } from '../sqlite/transaction.ts';
 import type { ExpiryTable } from './expiry-table.ts';
 import { type StoredStream, StreamTable } from './stream-table.ts';
@@ -18,6 +20,7 @@ export class ExpiryWriter {
   readonly #database: DatabaseSync;
   readonly #streams: StreamTable;
   readonly #expiry: ExpiryTable;
+  readonly #uptime: UptimeTable;
   readonly #holders: GroupHolders;
   readonly #binding: StatementSync;
   readonly #delayed: StatementSync;
@@ -27,6 +30,7 @@ export class ExpiryWriter {
     this.#database = database;
     this.#streams = new StreamTable(database);
     this.#expiry = this.#streams.expiry;
+    this.#uptime = new UptimeTable(database);
     this.#holders = new GroupHolders(database, { holdsEverything: true });
     this.#binding = database.prepare('SELECT 1 FROM binding WHERE stream = ? LIMIT 1');
     this.#delayed = database.prepare('SELECT 1 FROM held WHERE place = ? LIMIT 1');
@@ -48,6 +52,8 @@ export class ExpiryWriter {
         state,
         afterMs,
         nowMs,
+        uptime: this.#uptime.current(),
+        isOnTable: false,
       });
       const obstacle = isOver && this.#obstacleOf(stream);
       if (isOver && !obstacle) return this.#removeStream({ name, id });
@@ -56,14 +62,13 @@ export class ExpiryWriter {
     });
   }
 
-  /** Keeps a forward step of the clock from counting as time without a publish. */
-  passTime(passedMs: number, nowMs: number): void {
-    transact(this.#database, () => this.#expiry.passTime(passedMs, nowMs));
+  saveUptime(record: UptimeRecord): void {
+    transact(this.#database, () => this.#uptime.save(record));
   }
 
   #obstacleOf({ no, state }: StoredStream): ExpiryObstacle | undefined {
     const group = groupObstacle(
-      this.#holders.of(no, { first: state.first, end: state.next }),
+      this.#holders.of(no, { first: state.first, end: state.next }, this.#uptime.current()),
       state,
     );
     if (group) return group;

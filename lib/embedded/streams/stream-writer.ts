@@ -12,7 +12,11 @@ import type { NewStreamEntry } from '../../ports/catalog.ts';
 import type { Retained, TrimOutcome } from '../../ports/log-store.ts';
 import { ConsumerRows } from '../consumers/consumer-table.ts';
 import type { RemovalQueue } from '../maintenance/removal-queue.ts';
-import { RetentionTable, type SegmentRetention } from '../segments/segment-retention.ts';
+import {
+  type RetentionMoment,
+  RetentionTable,
+  type SegmentRetention,
+} from '../segments/segment-retention.ts';
 import { SegmentTable } from '../segments/segment-table.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { type StoredStream, StreamTable } from './stream-table.ts';
@@ -98,11 +102,14 @@ export class StreamWriter {
   }
 
   /** Applies the current retention settings. Returns undefined if the stream is gone. */
-  retain(streamId: StreamId, nowMs: number): Retained | undefined {
+  retain(
+    streamId: StreamId,
+    when: Pick<RetentionMoment, 'nowMs' | 'isChange'>,
+  ): Retained | undefined {
     let outcome: Retained | undefined;
     this.#change(streamId, ({ no, state }) => {
       const { next, bytes } = state;
-      const kept = this.#dependencies.retention.apply(no, state, { next, bytes, nowMs });
+      const kept = this.#dependencies.retention.apply(no, state, { next, bytes, ...when });
       outcome = { first: kept.first, dropped: kept.first - state.first };
       return kept;
     });

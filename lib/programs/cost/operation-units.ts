@@ -64,8 +64,8 @@ export const OPERATION_UNITS = {
   keyIndexCheck: units({ writeUnits: 2, readUnits: 4 }),
   /** One key index that takes in an earlier one, and the task after it. Add a GET per piece and per MiB of it. */
   keyIndexStep: units({ puts: 1, gets: 1, writeUnits: 4, readUnits: 4 }),
-  /** Drops an expired segment: updates the tail and schedules the removal. */
-  dropSegment: units({ writeUnits: 3, readUnits: 2 }),
+  /** Drops an expired segment: reads the uptime, updates the tail and schedules the removal. */
+  dropSegment: units({ writeUnits: 3, readUnits: 3 }),
   /** At most hourly per stream. Excludes the deleted items. */
   removalPass: units({ writeUnits: 4, readUnits: 14 }),
   /** One removal pass in four verifies a random block. */
@@ -180,6 +180,8 @@ export const OPERATION_UNITS = {
   changeSettings: units({ writeUnits: 6, readUnits: 3 }),
   /** Once a minute, in an idle deployment. */
   maintenancePass: units({ readUnits: 9 }),
+  /** At the start of each run of `maintain`. */
+  recordUptime: units({ readUnits: 1, writeUnits: 1 }),
   /** Once an hour, in an idle deployment. */
   markerSweep: units({ readUnits: 16 }),
   /** Dates and then deletes the marker of a resource that was created, changed or deleted. */

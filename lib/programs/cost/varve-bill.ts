@@ -160,6 +160,7 @@ export function monthlyUnits(workload: Workload, volume: Volume): Units {
     [pushUsage(workload).units, 1],
     [deduplicationUsage(workload).units, 1],
     [OPERATION_UNITS.maintenancePass, SCHEDULED_RUNS / 2],
+    [OPERATION_UNITS.recordUptime, SCHEDULED_RUNS / 2],
     [OPERATION_UNITS.markerSweep, SCHEDULED_RUNS / 2 / 60],
     [OPERATION_UNITS.pollDue, deliverPasses * LOOKUPS_PER_DELIVER_PASS],
     [OPERATION_UNITS.tailRead, deliverPasses * SCHEDULE_READS_PER_DELIVER_PASS],

@@ -68,11 +68,11 @@ async function runDue(
 
 /** This clock may be the wrong one, so the review first lets the leases of other servers run out. */
 async function reviewGroup(components: Components, review: Review): Promise<Review | undefined> {
-  const { groups, clock, leaseAlarm } = components;
+  const { groups, uptime, clock, leaseAlarm } = components;
   const { check } = review;
   const group = await groups.load(check.streamId, check.name);
   if (!group || !isAhead(group.state.usedMs, clock.nowMs())) return undefined;
-  if (endsWhenIdle(group)) return undefined;
+  if (endsWhenIdle(group) && (await uptime.load()).skewMs > 0) return undefined;
   const loaded = await readGroup(components, { stream: check.stream, group: check.name });
   const leasedUntilMs = endOfLeases(await viewOfLanes(components, loaded));
   const leftMs = leasedUntilMs - loaded.state.usedMs;
@@ -88,7 +88,7 @@ function endOfLeases(view: GroupView): number {
   return claims.reduce((endMs, { deadlineMs }) => Math.max(endMs, deadlineMs), 0);
 }
 
-/** By a clock that is corrected later, such a group or queue would seem long idle. */
+/** Dated by a clock that is behind the table's, such a group or queue would seem long idle to an older build. */
 function endsWhenIdle({ entry, state }: StoredGroup): boolean {
   return state.queue ? state.queue.usedMs > 0 : entry.settings.inactiveAfterMs !== undefined;
 }

@@ -1,6 +1,7 @@
 /** The life of a session: connections, subscriptions, wills and expiry (SPEC MT6, MT9 to MT13, MT24). */
 
 import { hasScopeOn } from '../../core/access/permission.ts';
+import { isAhead } from '../../core/clock-skew.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import {
   addSubscriptions,
@@ -20,6 +21,7 @@ import {
 import { isShared } from '../../core/mqtt/shared-subscription.ts';
 import { MQTT_EXCHANGE } from '../../core/mqtt/topics.ts';
 import { quote } from '../../core/quote.ts';
+import { endOfDisuse, type Uptime } from '../../core/uptime.ts';
 import type { Components } from '../components.ts';
 import { KeyedMutex } from '../shared/keyed-mutex.ts';
 import { isMissing, LogError } from '../shared/log-error.ts';
@@ -67,6 +69,7 @@ export class Sessions {
   readonly #mutex = new KeyedMutex();
   readonly #lanes = new KeyedMutex();
   #turn = 0;
+  #uptime: Uptime | undefined;
 
   constructor(dependencies: SessionsDependencies) {
     this.#dependencies = dependencies;
@@ -193,8 +196,8 @@ export class Sessions {
       return (
         fullness > 0 ||
         record.offline_ms === undefined ||
-        this.#isExpired(record, session) ||
-        this.#isWillDue(record, session)
+        this.#seemsExpired(record, session) ||
+        isWillDue(record, this.#nowMsFor(session))
       );
     const lateMs = this.#components.clock.elapsedMs() - PROMPT_MS;
     return fullness === 1 || (oldestUnsafe !== undefined && oldestUnsafe.arrivedMs <= lateMs);
@@ -231,14 +234,38 @@ export class Sessions {
     return Math.max(clock.nowMs(), atMs + clock.elapsedMs() - session.offline.seenMs);
   }
 
-  #isExpired(record: ClientRecord, session: Session | undefined): boolean {
-    return isExpired(record, this.#nowMsFor(session), this.#dependencies.expiryMs);
+  /** Judges by the downtime that this server has read last, so the answer can only be too early. */
+  #seemsExpired(record: ClientRecord, session: Session | undefined): boolean {
+    const idleUntilMs = this.#withoutDowntime(record, this.#nowMsFor(session));
+    return isExpired(record, idleUntilMs, this.#dependencies.expiryMs);
   }
 
-  #isWillDue(record: ClientRecord, session: Session | undefined): boolean {
+  async #isExpired(record: ClientRecord, session: Session | undefined): Promise<boolean> {
+    if (!this.#seemsExpired(record, session)) return false;
+    await this.#readDowntime(record);
+    return this.#seemsExpired(record, session);
+  }
+
+  async #readDowntime({ offline_ms, is_expired, expiry_ms }: ClientRecord): Promise<void> {
+    if (offline_ms !== undefined && !is_expired && expiry_ms !== 0)
+      this.#uptime = await this.#components.uptime.load();
+  }
+
+  /** Takes the downtime since the session went offline out of `timeMs` (SPEC CL8). */
+  #withoutDowntime({ offline_ms }: ClientRecord, timeMs: number): number {
+    const uptime = this.#uptime;
+    const nowMs = this.#components.clock.nowMs();
+    if (offline_ms === undefined || uptime === undefined) return timeMs;
+    // It was read before the clock was set back.
+    if (isAhead(uptime.seenMs - uptime.skewMs, nowMs)) return timeMs;
+    const sinceMs = offline_ms - (timeMs - nowMs);
+    return timeMs - (endOfDisuse(uptime, sinceMs, 0) - sinceMs);
+  }
+
+  async #isWillDue(record: ClientRecord, session: Session | undefined): Promise<boolean> {
     return (
       isWillDue(record, this.#nowMsFor(session)) ||
-      (!!record.will && this.#isExpired(record, session))
+      (!!record.will && (await this.#isExpired(record, session)))
     );
   }
 
@@ -303,7 +330,7 @@ export class Sessions {
     if (local) this.owned.unlink(local, TAKEN_OVER);
     const record = { ...stored, expiry_ms: local?.expiryMs ?? stored.expiry_ms };
     const earlier = local ?? { record, isWillDone: false };
-    if (this.#isWillDue(record, local)) await this.#publishWill(earlier);
+    if (await this.#isWillDue(record, local)) await this.#publishWill(earlier);
     const backlog = await this.#keepOrEnd(id, record, isClean);
     if (backlog) return backlog;
     await this.#publishWill(earlier);
@@ -330,7 +357,9 @@ export class Sessions {
   ): Promise<{ readonly depth: number } | undefined> {
     if (!record.is_persistent) return undefined;
     const queue = record.queue && new SessionQueue(this.#dependencies, id, record.queue);
-    const hasExpired = isExpired(record, this.#components.clock.nowMs());
+    const nowMs = this.#components.clock.nowMs();
+    if (isExpired(record, nowMs)) await this.#readDowntime(record);
+    const hasExpired = isExpired(record, this.#withoutDowntime(record, nowMs));
     if (!isClean && !hasExpired) return queue ? await queue.inspect() : { depth: 0 };
     // A queue that cannot be read must still go.
     const state = hasExpired
@@ -347,7 +376,8 @@ export class Sessions {
   async #tend(session: Session): Promise<void> {
     const { id, outbox } = session;
     const isOffline = !session.link;
-    const owesWill = isOffline && !session.isWillDone && this.#isWillDue(session.record, session);
+    const owesWill =
+      isOffline && !session.isWillDone && (await this.#isWillDue(session.record, session));
     // The announcement of a takeover may have been lost.
     if (outbox.neededFrom !== undefined || owesWill) await this.owned.load(id);
     if (this.owned.byId.get(id) !== session) return;
@@ -377,7 +407,8 @@ export class Sessions {
         will: session.isWillDone ? undefined : record.will,
       };
     }
-    if (isOffline && this.#isExpired(next, session)) return await this.#expire(session, next);
+    if (isOffline && (await this.#isExpired(next, session)))
+      return await this.#expire(session, next);
     if ((['is_held', 'offline_ms', 'will'] as const).some((field) => next[field] !== record[field]))
       await this.owned.save(session, next);
   }

@@ -27,7 +27,7 @@ const CHECK_GAP_MS = 50;
 /** Takes a few seconds at most. Returns true if a backlog remains, for which the next check is due at once. */
 export async function checkQueue(components: Components, name: StreamName): Promise<boolean> {
   const limit = { ...sweepLimit(components), mustStep: true } as const;
-  const { loaded, isCut } = await sweepUnlessAbandoned(components, name, limit);
+  const { loaded, isCut, uptime } = await sweepUnlessAbandoned(components, name, limit);
   const progress = hasDeadLetters(loaded)
     ? await drainDeadLetters(components, loaded.reference)
     : 'done';
@@ -48,7 +48,7 @@ export async function checkQueue(components: Components, name: StreamName): Prom
     const followUpMs =
       isUnchanged && !hasDeadLetters(current) ? Number.POSITIVE_INFINITY : nowMs + FOLLOW_UP_MS;
     const dueMs = Math.max(
-      isUrgent ? 0 : Math.min(nextQueueCheckMs(view), followUpMs),
+      isUrgent ? 0 : Math.min(nextQueueCheckMs(view, uptime), followUpMs),
       nowMs + CHECK_GAP_MS,
     );
     components.leaseAlarm.notice(dueMs);

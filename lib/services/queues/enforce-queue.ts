@@ -5,6 +5,7 @@ import { FOLLOW_UP_MS } from '../../core/groups/next-check.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { abandonedAtMs, depthOf } from '../../core/queues/plan-sweep.ts';
+import type { Uptime } from '../../core/uptime.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import type { Progress } from '../dead-letters/forward-dead.ts';
@@ -33,7 +34,7 @@ export async function enforceQueue(
   enough: number | 'all' = 0,
 ): Promise<SweptQueue> {
   const limit = enough === 'all' ? undefined : sweepLimit(components, enough);
-  let swept = await sweepUnlessAbandoned(components, name, limit);
+  let swept: SweptQueue = await sweepUnlessAbandoned(components, name, limit);
   const { reference } = swept.loaded;
   if (!swept.isCut && hasDeadLetters(swept.loaded)) {
     await forwardOrSchedule(components, reference).catch(leaveToSchedule);
@@ -59,15 +60,24 @@ export async function inspectQueue(
   return hasWork ? await enforceQueue(components, name, enough) : snapshot;
 }
 
+export interface KeptQueue extends SweptQueue {
+  /** Present if the queue would have expired without its downtime. */
+  readonly uptime?: Uptime;
+}
+
 export async function sweepUnlessAbandoned(
   components: Components,
   name: StreamName,
   limit: SweepLimit | undefined,
-): Promise<SweptQueue> {
+): Promise<KeptQueue> {
   const snapshot = await sweepQueue(components, name, limit);
-  if (abandonedAtMs(snapshot.view) > snapshot.view.nowMs) return snapshot;
+  const { view } = snapshot;
+  // Downtime only postpones the deletion, so its record is not read earlier.
+  if (abandonedAtMs(view) > view.nowMs) return snapshot;
+  const uptime = await components.uptime.load();
+  if (abandonedAtMs(view, uptime) > view.nowMs) return { ...snapshot, uptime };
   if (await deleteQueue(components, name, { streamId: snapshot.loaded.stream.streamId })) {
-    const count = depthOf(snapshot.view);
+    const count = depthOf(view);
     components.metrics.reportDrop({ reason: 'queue_expired', count, queue: name });
   }
   throw queueNotFound(name);

@@ -31,6 +31,7 @@ import {
 } from '../../core/queues/plan-sweep.ts';
 import { leadingRuns, rankOfRow } from '../../core/queues/queue-order.ts';
 import { LAST_RANK, type QueueState, RETRIES_FROM, rankOf } from '../../core/queues/queue-state.ts';
+import type { Uptime } from '../../core/uptime.ts';
 import type { Components } from '../components.ts';
 import { oldestLineRows } from '../groups/cold-rows.ts';
 import {
@@ -153,13 +154,13 @@ export async function saveQueueChange(
   return await saveScheduled(components, loaded, { change: { ...change, structure }, dueMs });
 }
 
-export function nextQueueCheckMs(view: QueueView): number {
+export function nextQueueCheckMs(view: QueueView, uptime?: Uptime): number {
   const { watchedUntilMs } = view.queue;
   return Math.min(
     // Credit ends with a membership, which no write marks.
     reliesOnCredit(view) ? view.nowMs + FOLLOW_UP_MS : Number.POSITIVE_INFINITY,
     nextCheckMs(view),
-    abandonedAtMs(view),
+    abandonedAtMs(view, uptime),
     watchedUntilMs > view.nowMs ? watchedUntilMs : Number.POSITIVE_INFINITY,
   );
 }

@@ -57,6 +57,11 @@ function explainVerdict(
   switch (verdict.why) {
     case 'unknown':
       return keptAs('unknown', `the size or the last timestamp of ${nameOf(oldest)} is not known`);
+    case 'clock':
+      return keptAs(
+        'due',
+        `${nameOf(oldest)} exceeds max_age, but waits because the clock has just stepped forward or is ahead of the table's`,
+      );
     case 'held': {
       const groups = verdict.heldBy.map(({ group, committed }) => `${group} (at ${committed})`);
       const why = `${verdict.limit} is reached, but ${nameOf(oldest)} is held by ${groups.join(', ')}`;

@@ -12,6 +12,7 @@ import {
   type StreamSettings,
 } from '../../core/log/settings.ts';
 import { type SettingSource, settingSource } from '../../core/policies/applied-policy.ts';
+import { isAgeInDoubt } from '../../core/uptime.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Groups, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
@@ -57,9 +58,10 @@ export interface StreamDescription extends Restorable {
 export const GROUPS_SHOWN_MAX = 100;
 
 export async function describeStream(
-  { catalog, log, groups, clock }: Pick<Components, 'catalog' | 'log' | 'groups' | 'clock'>,
+  components: Pick<Components, 'catalog' | 'log' | 'groups' | 'uptime' | 'clock'>,
   name: StreamName,
 ): Promise<StreamDescription> {
+  const { catalog, log, groups, uptime, clock } = components;
   const [entry, state] = await Promise.all([catalog.load(name), log.tail(name)]);
   if (entry === undefined || state === undefined) throw streamNotFound(name);
 
@@ -70,8 +72,11 @@ export async function describeStream(
     log.usage(streamId),
     readableGroups(groups, streamId),
     isLimited(settings) ? groups.holders(streamId).catch(noneIfCorrupt) : [],
-    explainDeletion({ catalog, clock }, name, state),
+    explainDeletion(components, name, state),
   ]);
+  const nowMs = clock.nowMs();
+  const isAged =
+    (usage.oldest?.lastTimeMs ?? nowMs) <= nowMs - (settings.max_age ?? Number.POSITIVE_INFINITY);
   return {
     ...describeEntry(entry),
     storedSettings: entry.settings,
@@ -85,7 +90,8 @@ export async function describeStream(
       settings,
       next: state.next,
       bytes: state.bytes,
-      nowMs: clock.nowMs(),
+      nowMs,
+      isAgeInDoubt: isAged && isAgeInDoubt(await uptime.load(), nowMs),
       holders,
     }),
     restores: state.restores,

@@ -3,6 +3,7 @@ import { formatDuration } from '../../core/log/duration.ts';
 import { deleteAfterMs, type ExpiryObstacle, isCurrent } from '../../core/log/expiry.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
+import { endOfDisuse } from '../../core/uptime.ts';
 import type { Components } from '../components.ts';
 
 export interface DeletionExplanation {
@@ -12,7 +13,7 @@ export interface DeletionExplanation {
 }
 
 export async function explainDeletion(
-  { catalog, clock }: Pick<Components, 'catalog' | 'clock'>,
+  { catalog, uptime, clock }: Pick<Components, 'catalog' | 'uptime' | 'clock'>,
   name: StreamName,
   state: StreamState,
 ): Promise<DeletionExplanation | undefined> {
@@ -25,7 +26,7 @@ export async function explainDeletion(
     return { waitsFor: obstacle.kind, atMs: null, why: `due, but ${reasonOf(obstacle)}` };
   return {
     waitsFor: 'time',
-    atMs: Math.min(sinceMs + afterMs, Number.MAX_SAFE_INTEGER),
+    atMs: Math.min(endOfDisuse(await uptime.load(), sinceMs, afterMs), Number.MAX_SAFE_INTEGER),
     why: `after ${formatDuration(afterMs)} without a publish, unless a group, a binding or a delayed message needs the stream then`,
   };
 }

@@ -70,7 +70,11 @@ test('C6: a first offset beyond the limit schedules a task that evicts one', asy
 
   expect(await store.costOf(() => save(store, { name }))).toEqual(storeBeyondLimit);
   const sweep = await store.costOf(() => store.maintenance.run(new AbortController().signal));
-  // Writes: the limit, the removal with the counter, and the task item. Reads: the counter and all offsets.
-  expect(sweep).toEqual({ ...maintenancePass, writeUnits: 1 + 4 + 1, readUnits: sweep.readUnits });
+  // Writes: the uptime, the limit, the removal with the counter, and the task item. Reads: the counter and all offsets.
+  expect(sweep).toEqual({
+    ...maintenancePass,
+    writeUnits: 1 + 1 + 4 + 1,
+    readUnits: sweep.readUnits,
+  });
   expect(sweep.readUnits).toBeLessThan(3 * maintenancePass.readUnits);
 });

@@ -54,6 +54,7 @@ test.each([
       [units.draftCheck, draftTasks],
       // The check also reads how far the stream is flushed.
       [units.tailRead, draftTasks],
+      [units.recordUptime, 1],
       [units.maintenancePass, 1],
       // Later passes do not read the tombstones. One follows the flush, and one the check for drafts.
       [

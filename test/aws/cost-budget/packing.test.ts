@@ -43,7 +43,10 @@ const MIB = 1024 * 1024;
 const run = (store: CountedStore) => store.maintenance.run(new AbortController().signal);
 /** A pass that finds work reads the schedule once more after it, but not the tombstones. */
 const MAINTENANCE_PASSES = [
-  { ...maintenancePass, readUnits: 2 * maintenancePass.readUnits - 1 },
+  sumUnits([
+    [OPERATION_UNITS.recordUptime, 1],
+    [{ ...maintenancePass, readUnits: 2 * maintenancePass.readUnits - 1 }, 1],
+  ]),
   1,
 ] as const;
 
@@ -138,7 +141,7 @@ describe('a segment', () => {
 
     await store.clock.advance(2 * HOUR_MS);
     const { writeUnits } = await store.costOf(() => run(store));
-    const removed = [removalPass, removeIndexItem, removeSegment];
+    const removed = [OPERATION_UNITS.recordUptime, removalPass, removeIndexItem, removeSegment];
     expect(writeUnits).toBe(sumUnits(removed.map((each) => [each, 1])).writeUnits);
   });
 });

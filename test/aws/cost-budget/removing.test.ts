@@ -32,6 +32,7 @@ test.each([1, 10])('%i index items of a dropped segment are a unit each', async 
     [removeIndexItem, items],
     [removeSegment, 1],
     [removalPass, 1],
+    [OPERATION_UNITS.recordUptime, 1],
   ]);
   expect(writeUnits).toBe(removed.writeUnits);
   expect(store.objects.names()).toHaveLength(1);

@@ -140,7 +140,11 @@ describe('a lease check', () => {
     expect((await changeBy(store, key, noting)).kind).toBe('done');
     await store.clock.advance(3_600_000);
     expect(await store.maintenance.run(new AbortController().signal)).toMatchObject({ failed: 0 });
-    expect(keysOf(store, leasePartition(0).charAt(0))).toHaveLength(1);
+    expect(
+      keysOf(store, leasePartition(0).charAt(0)).filter(
+        (key) => !JSON.stringify(key).includes('uptime'),
+      ),
+    ).toHaveLength(1);
   });
 
   test('S5: is listed in due order among 5 000 groups', async () => {

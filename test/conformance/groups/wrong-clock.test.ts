@@ -157,7 +157,8 @@ describe('a server that starts with its clock behind', () => {
     };
     const right = start(options);
     const claims = await startWork(right, groupSettings);
-    const behind = start({ ...options, startMs: START_MS - 2 * HOUR_MS });
+    const aws = { ...options.aws, tableTimeMs: right.clock.nowMs };
+    const behind = start({ ...options, aws, startMs: START_MS - 2 * HOUR_MS });
     const stop = new AbortController();
     onTestFinished(() => stop.abort());
     void runGroupReviews(behind.components, stop.signal);

@@ -12,6 +12,7 @@ const POLICY = { pattern: '.*', definition: { 'delete-after': '1D' } };
 
 async function openWith(options: object, settings: object = { delete_after: '1D' }) {
   const api = createApi(options);
+  options.created?.(api);
   onTestFinished(async () => {
     await api.close();
     expect(api.errors).toEqual([]);
@@ -168,10 +169,20 @@ test("T23: a forward step of a folder's clock does not count", async () => {
   expect(await afterHours(3)).toBe('deleted');
 });
 
+function withTableClock(skewMs: () => number) {
+  let clock = null;
+  return {
+    store: 'aws',
+    aws: { tableTimeMs: () => clock.nowMs() + skewMs() },
+    created: (api) => {
+      clock = api.clock;
+    },
+  };
+}
+
 test("T23: no countdown starts before the table's own time", async () => {
   let behindMs = 20 * HOUR;
-  const aws = { tableTimeMs: () => api.clock.nowMs() + behindMs };
-  const { api, publish, afterHours } = await openWith({ store: 'aws', aws });
+  const { api, publish, afterHours } = await openWith(withTableClock(() => behindMs));
   await publish('a');
   await afterHours(2);
   api.clock.set(api.clock.nowMs() + behindMs);
@@ -182,8 +193,7 @@ test("T23: no countdown starts before the table's own time", async () => {
 
 test("T23: no countdown ends before the table's own time", async () => {
   let aheadMs = 0;
-  const aws = { tableTimeMs: () => api.clock.nowMs() - aheadMs };
-  const { api, publish, afterHours } = await openWith({ store: 'aws', aws });
+  const { api, publish, afterHours } = await openWith(withTableClock(() => -aheadMs));
   await publish('a');
   await afterHours(2);
   aheadMs = 20 * HOUR;

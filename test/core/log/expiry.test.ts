@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest';
-import { advanceCountdown, deleteAfterMs } from '../../../lib/core/log/expiry.ts';
+import { advanceCountdown as advance, deleteAfterMs } from '../../../lib/core/log/expiry.ts';
 import { MQTT_STREAM } from '../../../lib/core/log/ids.ts';
 
 const afterMs = 3_600_000;
 const state = { next: 1, revision: 1, timeMs: 0 };
+const uptime = { downtimes: [], skewMs: 0 };
+const advanceCountdown = (stored, check) => advance(stored, { uptime, ...check });
 const { countdown } = advanceCountdown(undefined, { state, afterMs, nowMs: afterMs });
 
 test('T23: a restore starts the countdown again', () => {
@@ -19,8 +21,8 @@ test('T23: a clock that is behind the last countdown starts no new one', () => {
 });
 
 test("T23: after a late check, the countdown starts again by the store's clock", () => {
-  const check = { state, afterMs, nowMs: 3 * afterMs, storeMs: 4 * afterMs };
-  expect(advanceCountdown(countdown, check).countdown.sinceMs).toBe(check.storeMs);
+  const check = { state, afterMs, nowMs: 3 * afterMs, uptime: { ...uptime, skewMs: afterMs } };
+  expect(advanceCountdown(countdown, check).countdown.sinceMs).toBe(4 * afterMs);
 });
 
 test('T21: an internal stream never expires', () => {

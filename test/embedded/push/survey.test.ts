@@ -18,6 +18,8 @@ test('PU14: a runner sees no append before its receives can', async () => {
   const streamId = 'a'.repeat(32);
   const settings = streamSettingsOf({ declared: {} });
   await store.catalog.create({ name: 'q', streamId, settings, createdMs: 1 });
+  // The first commit would wait for this write.
+  await store.uptime.record();
   const tails = async () => [
     (await store.push.survey(streamId)).next,
     (await store.log.tail('q')).next,

@@ -47,8 +47,8 @@ export const EXPIRY_MUTATIONS: readonly Mutation[] = [
   }),
   mutation('expiry-trusts-timestamp', 'counts from the timestamp of the last message', {
     file: CORE,
-    find: 'const overMs = nowMs - stored.sinceMs',
-    replace: 'const overMs = nowMs - state.timeMs',
+    find: 'endOfDisuse(uptime, stored.sinceMs, afterMs)',
+    replace: 'endOfDisuse(uptime, state.timeMs, afterMs)',
   }),
   mutation('expiry-loses-task', 'does not schedule the end of a countdown', {
     file: EXPIRE,
