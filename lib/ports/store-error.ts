@@ -40,6 +40,22 @@ export class StoreError extends Error {
   }
 }
 
+/** The table must not be used, because a restored one has taken over its objects (SPEC FD12). Clients are told the message. */
+export class ReplacedTable extends StoreError {
+  constructor(successor: string) {
+    super(
+      `the table was replaced by ${successor} after a restore; deploy with the stage setting serving_table (the parameter ServingTable) set to ${successor}, or start the server with --table ${successor}. To go back instead, see "Restore" in docs/stage.md`,
+      { kind: 'unavailable', sideEffects: 'none' },
+    );
+  }
+}
+
+/** Also looks at the causes, because a failure of a later step is wrapped. */
+export function replacementOf(error: unknown): ReplacedTable | undefined {
+  if (error instanceof ReplacedTable) return error;
+  return error instanceof Error ? replacementOf(error.cause) : undefined;
+}
+
 /** A temporary failure of a call that had no effect. */
 export function unavailableError(message: string, cause?: unknown): StoreError {
   return new StoreError(message, { kind: 'unavailable', sideEffects: 'none', cause });

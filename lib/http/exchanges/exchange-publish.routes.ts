@@ -5,7 +5,7 @@ import { DELAY_HEADER } from '../../core/delayed/delay.ts';
 import { hasKey, type Idempotency } from '../../core/log/idempotency.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import { publicKind } from '../../core/queues/queue.ts';
-import { isDiskFailure, isDiskFull, StoreError } from '../../ports/store-error.ts';
+import { isDiskFailure, isDiskFull, replacementOf, StoreError } from '../../ports/store-error.ts';
 import type { DelayedReceipt } from '../../services/delayed/already-held.ts';
 import type {
   ExchangeResult,
@@ -205,11 +205,13 @@ function failureFields(error: unknown) {
   const sideEffects: SideEffects = isStoreError ? error.sideEffects : 'possible';
   return {
     code: isStoreError ? CODE_OF_STORE[error.kind] : 'internal',
-    message: storeDetail({
-      sideEffects,
-      isDiskFull: isDiskFull(error),
-      isDiskFailure: isDiskFailure(error),
-    }),
+    message:
+      replacementOf(error)?.message ??
+      storeDetail({
+        sideEffects,
+        isDiskFull: isDiskFull(error),
+        isDiskFailure: isDiskFailure(error),
+      }),
     side_effects: sideEffects,
   };
 }

@@ -1,6 +1,11 @@
 /** Converts errors to `application/problem+json` (RFC 9457), without stack traces, file paths or store messages. */
 
-import { DISK_FULL_ADVICE, StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
+import {
+  DISK_FULL_ADVICE,
+  replacementOf,
+  StoreError,
+  type StoreErrorKind,
+} from '../../ports/store-error.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../wire/error-codes.ts';
 import { NO_ROUTE } from '../system/http-metrics.ts';
@@ -35,7 +40,10 @@ export function describeProblem(
     return problem({ code, detail: messageWithHint, sideEffects, details }, request);
   }
   if (error instanceof StoreError) {
-    const detail = error.kind === 'corrupt' ? error.message : storeDetail(error);
+    const detail =
+      error.kind === 'corrupt'
+        ? error.message
+        : (replacementOf(error)?.message ?? storeDetail(error));
     const { sideEffects } = error;
     return problem({ code: CODE_OF_STORE[error.kind], detail, sideEffects, details: {} }, request);
   }

@@ -67,7 +67,15 @@ async function schedulePermission(FunctionName) {
   };
 }
 
+const recover = (PointInTimeRecoveryEnabled: boolean) =>
+  new DynamoDB(owner).updateContinuousBackups({
+    TableName: STACK,
+    PointInTimeRecoverySpecification: { PointInTimeRecoveryEnabled },
+  });
+
 beforeAll(async () => {
+  // The emulator's CloudFormation ignores this property.
+  await recover(true);
   await events.enableRule(await ruleOf('maintain'));
   await lambda.invoke({ FunctionName: `${STACK}-maintain` });
   await lambda.createFunction({ ...(await copyOf('push')), FunctionName: 'billing', Timeout: 60 });
@@ -116,16 +124,23 @@ test('DR1: a check that lacks permission is not run', async () => {
 });
 
 test('DR1: it warns of a serving table without point-in-time recovery', async () => {
-  const recover = (PointInTimeRecoveryEnabled: boolean) =>
-    new DynamoDB(owner).updateContinuousBackups({
-      TableName: STACK,
-      PointInTimeRecoverySpecification: { PointInTimeRecoveryEnabled },
-    });
   await recover(false);
   onTestFinished(() => recover(true));
   expect((await doctor()).warning['backups']).toMatch(
     `cannot be restored; run aws dynamodb update-continuous-backups --table-name ${STACK}`,
   );
+});
+
+test('DR1 FD12: it names the successor of a table that was replaced', async () => {
+  const item = { TableName: STACK, Key: { k: { S: 'Layout' }, s: { S: 'version' } } };
+  const dynamodb = new DynamoDB(owner);
+  await dynamodb.updateItem({
+    ...item,
+    UpdateExpression: 'SET r = :r',
+    ExpressionAttributeValues: { ':r': { S: 'restored' } },
+  });
+  onTestFinished(() => dynamodb.updateItem({ ...item, UpdateExpression: 'REMOVE r' }));
+  expect((await doctor()).failed['layout']).toMatch(/serving_table .* set to restored/);
 });
 
 test('DR1: it names a disabled schedule', async () => {
