@@ -1,13 +1,31 @@
 /** The API function for roles with scopes, with a stand-in for Parameter Store. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import process from 'node:process';
-import { beforeEach, expect, test, vi } from 'vitest';
+import { json } from 'node:stream/consumers';
+import { afterAll, beforeEach, expect, test, vi } from 'vitest';
 import { createRoleScopes } from '../../functions/role-scopes.ts';
 import { builtFunctions } from '../support/lambda/built-functions.ts';
 
-const [path, endpoint] = ['/varve/prod/roles', 'http://127.0.0.1:1'];
+const path = '/varve/prod/roles';
 const session = (role, account = '111111111111') =>
   `arn:aws:sts::${account}:assumed-role/${role}/admin`;
 const store = { roles: {}, isThrottled: false, reads: 0 };
+
+const server = createServer(async (request, response) => {
+  store.reads++;
+  const { Name } = await json(request);
+  const Value = store.roles[Name.replace(`${path}/111111111111/`, '')];
+  const isSigned = /Credential=test\/\d+\/test\/ssm\//.test(request.headers.authorization);
+  const refuse = (__type: string) => response.writeHead(400).end(JSON.stringify({ __type }));
+  if (!isSigned) refuse('AccessDeniedException');
+  else if (store.isThrottled) refuse('ThrottlingException');
+  else if (!Value) refuse('ParameterNotFound');
+  else response.end(JSON.stringify({ Parameter: { Value } }));
+});
+await once(server.listen(0, '127.0.0.1'), 'listening');
+const endpoint = `http://127.0.0.1:${server.address().port}`;
+afterAll(() => void server.close());
 
 beforeEach(() => {
   const roles = {
@@ -26,16 +44,6 @@ beforeEach(() => {
     vi.stubEnv(name, 'test');
   vi.stubEnv('VARVE_ROLES_PATH', path).stubEnv('VARVE_ROLES_ENDPOINT', endpoint);
   vi.spyOn(process.stdout, 'write').mockReturnValue(true);
-  vi.stubGlobal('fetch', async (url, init) => {
-    store.reads++;
-    const { Name } = await new Request(url, init).json();
-    const Value = store.roles[Name.replace(`${path}/111111111111/`, '')];
-    if (Value && !store.isThrottled) return Response.json({ Parameter: { Value } });
-    return Response.json(
-      { __type: store.isThrottled ? 'ThrottlingException' : 'ParameterNotFound' },
-      { status: 400 },
-    );
-  });
 });
 
 test('A17: a role has only its scopes, and every other caller is refused', async () => {

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { createInvoke } from '../../../lib/aws/sdk/invoke-function.ts';
+import { createInvoke, createInvokeSigner } from '../../../lib/aws/sdk/invoke-function.ts';
 import { InvokeRefused } from '../../../lib/aws/shared/retry-invoke.ts';
 
 const CREDENTIALS = {
@@ -17,23 +17,35 @@ const hmac = (key: string | Buffer, text: string) =>
   createHmac('sha256', key).update(text).digest();
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
 
+async function serve(status: number) {
+  const seen: { url: string | undefined; headers: IncomingHttpHeaders }[] = [];
+  const server = createServer(({ url, headers }, response) => {
+    seen.push({ url, headers });
+    response.writeHead(status).end('{}');
+  });
+  server.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const invoke = createInvoke({
+    region: 'eu-west-1',
+    functionName: 'varve-dev-deliver',
+    endpoint: `http://127.0.0.1:${port}`,
+    credentials: async () => CREDENTIALS,
+  });
+  return { invoke, seen, port, close: () => server.close() };
+}
+
 test('the signature covers the request line, all sent headers and the empty body', async () => {
   vi.setSystemTime(Date.UTC(2026, 0, 2, 3, 4, 5, 678));
-  const send = vi.spyOn(globalThis, 'fetch').mockResolvedValue(new Response());
-  onTestFinished(() => {
-    send.mockRestore();
-    vi.useRealTimers();
-  });
-  await createInvoke({
-    region: 'eu-west-1',
-    functionName: 'f',
-    credentials: async () => CREDENTIALS,
-  })();
-  const [[, { headers }]] = send.mock.calls;
+  onTestFinished(() => vi.useRealTimers());
+  const { invoke, seen, port, close } = await serve(202);
+  await invoke();
+  close();
+  const [{ headers }] = seen;
   const canonical = `POST
-/2015-03-31/functions/f/invocations
+/2015-03-31/functions/varve-dev-deliver/invocations
 
-host:lambda.eu-west-1.amazonaws.com
+host:127.0.0.1:${port}
 x-amz-date:20260102T030405Z
 x-amz-invocation-type:Event
 x-amz-security-token:token
@@ -53,25 +65,16 @@ ${sha256('')}`;
   );
 });
 
-describe('an invocation', () => {
-  async function serve(status: number) {
-    const seen: { url: string | undefined; headers: IncomingHttpHeaders }[] = [];
-    const server = createServer(({ url, headers }, response) => {
-      seen.push({ url, headers });
-      response.writeHead(status).end('{}');
-    });
-    server.listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const { port } = server.address() as AddressInfo;
-    const invoke = createInvoke({
-      region: 'local',
-      functionName: 'varve-dev-deliver',
-      endpoint: `http://127.0.0.1:${port}`,
-      credentials: async () => CREDENTIALS,
-    });
-    return { invoke, seen, close: () => server.close() };
-  }
+test("without an endpoint, an invocation is signed for its region's host", async () => {
+  const sign = createInvokeSigner({ region: 'eu-west-1', credentials: async () => CREDENTIALS });
 
+  const { url, headers } = await sign({ functionName: 'f', type: 'Event', body: '' });
+
+  expect(url.origin).toBe('https://lambda.eu-west-1.amazonaws.com');
+  expect(headers['host']).toBe(url.host);
+});
+
+describe('an invocation', () => {
   test('is an asynchronous event for the named function', async () => {
     const { invoke, seen, close } = await serve(202);
     await invoke();
