@@ -22,6 +22,8 @@ export interface FunctionSettings extends Endpoints {
   readonly pushInvocations?: number;
   /** The default is true. */
   readonly autoExpress?: AutoExpress;
+  /** The function's memory, by which caches and buffers are sized (SPEC DR7). */
+  readonly memoryMb?: number;
   readonly push: PushConfig;
   /** The streams and queues whose depth and age go to CloudWatch (SPEC MO3). */
   readonly backlogMetrics?: { readonly namespace: string; readonly patterns: readonly string[] };
@@ -59,7 +61,9 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
   if (push.kind === 'reject') throw new Error(push.reason);
   const access = parseAccessConfig(environment);
   const origins = environment['VARVE_CORS_ORIGINS'];
+  const memoryMb = Number(environment['AWS_LAMBDA_FUNCTION_MEMORY_SIZE']);
   return {
+    ...(memoryMb > 0 && { memoryMb }),
     ...(access && { access }),
     ...(origins && { corsOrigins: parseOrigins([origins], 'VARVE_CORS_ORIGINS') }),
     bucket: text('VARVE_BUCKET', environment),

@@ -64,6 +64,8 @@ export interface AwsContext {
   /** The elapsed time at which a read of this process last asked for a key index, by stream id. */
   readonly keyIndexRequests: LRUCache<string, number>;
   readonly readAhead: ReadAhead;
+  /** The fraction of each cache and buffer limit that this process uses. */
+  readonly memoryShare: number;
   readonly packingTurns: PackingTurns;
   /** Ends a maintenance run. */
   readonly signal?: AbortSignal;

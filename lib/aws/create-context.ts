@@ -1,5 +1,6 @@
 /** Builds the store's context. Create one per process, because it owns the caches. */
 
+import { memoryShareOf } from '../core/function-memory.ts';
 import type { AutoExpress } from '../core/log/auto-express-setting.ts';
 import { INVOCATIONS_DEFAULT } from '../core/push/invocations.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -39,6 +40,8 @@ export interface AwsStoreOptions {
   readonly meter: Meter;
   /** Memory limit of the chunk cache. */
   readonly cacheBytes?: number;
+  /** Set in a function. */
+  readonly memoryMb?: number | undefined;
   readonly packing?: PackingLimits;
   /** The interval between maintenance runs. Defaults to a minute. */
   readonly maintainEveryMs?: number | undefined;
@@ -55,6 +58,7 @@ export interface AwsStoreOptions {
 
 export function createAwsContext({
   cacheBytes,
+  memoryMb,
   meter,
   wakeDeliverer,
   invokeRunner,
@@ -69,13 +73,15 @@ export function createAwsContext({
 }: AwsStoreOptions): AwsContext {
   const scheduleWork = ({ streamId }: Tail) => scheduleSegments(options, streamId);
   const superStreams = new SuperStreamCache(options.table);
-  const segments = new SegmentReader(options.objects);
+  const memoryShare = memoryShareOf(memoryMb);
+  const segments = new SegmentReader(options.objects, memoryShare);
   const packed = new SegmentCache();
   return {
     ...options,
     layout,
     packing,
-    packingTurns: new PackingTurns(),
+    memoryShare,
+    packingTurns: new PackingTurns(memoryShare),
     autoExpress,
     uptime: new TableUptime({ ...options, tableTimeMs, pauseMsMax }),
     throttledMs,
@@ -89,16 +95,16 @@ export function createAwsContext({
     metrics: createStoreMetrics(meter),
     superStreams,
     streams: new StreamLoader({ table: options.table, superStreams, scheduleWork }),
-    chunks: new ChunkReader(options, cacheBytes),
+    chunks: new ChunkReader(options, cacheBytes, memoryShare),
     scheduledFlushes: recentEntries(10_000),
     segments,
     packed,
     draftLists: recentEntries(200),
     draftRequests: recentEntries(1_000),
-    keyIndexes: new KeyIndexReader(options.objects),
+    keyIndexes: new KeyIndexReader(options.objects, memoryShare),
     keyIndexLists: recentEntries(200),
     keyIndexRequests: recentEntries(1_000),
-    readAhead: new ReadAhead(segments, packed),
+    readAhead: new ReadAhead(segments, packed, memoryShare),
     looseRefs: recentEntries(32_768),
     refCache: new RefCache(options.clock),
   };

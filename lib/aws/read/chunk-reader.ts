@@ -19,7 +19,7 @@ import type { Bundle, PlacedRef } from '../streams/placed-refs.ts';
 import { refsBefore } from '../streams/stream-index.ts';
 import { ReadWindow } from './read-window.ts';
 
-/** Sixteen maximum-size requests, or a quarter of a 256 MiB function. */
+/** Sixteen maximum-size requests. */
 export const CACHE_BYTES_DEFAULT = 64 * 1024 * 1024;
 /** Estimated memory overhead. */
 const [ENTRY_BYTES, PART_BYTES] = [512, 256];
@@ -56,11 +56,13 @@ export class ChunkReader {
   readonly #bundles = new Map<string, Loading>();
   readonly #recent: LRUCache<string, { readonly loading: Loading }>;
   /** Reads by key and the indexer share it. */
-  readonly window: ReadWindow = new ReadWindow();
+  readonly window: ReadWindow;
 
-  constructor(dependencies: Dependencies, cacheBytes = CACHE_BYTES_DEFAULT) {
+  constructor(dependencies: Dependencies, cacheBytes = CACHE_BYTES_DEFAULT, memoryShare = 1) {
     this.#dependencies = dependencies;
-    this.#recent = new LRUCache({ maxSize: cacheBytes, maxEntrySize: cacheBytes });
+    const maxSize = Math.ceil(cacheBytes * memoryShare);
+    this.#recent = new LRUCache({ maxSize, maxEntrySize: maxSize });
+    this.window = new ReadWindow(memoryShare);
   }
 
   /** Returns undefined if the object is missing. */

@@ -34,11 +34,13 @@ export interface KeyPlaces {
 
 export class KeyIndexReader {
   readonly #objects: Objects;
-  readonly #heads = new SharedReads<KeyIndexHead>(HEAD_BYTES_MAX);
-  readonly #ranges = new SharedReads<Uint8Array>(RANGE_BYTES_MAX);
+  readonly #heads: SharedReads<KeyIndexHead>;
+  readonly #ranges: SharedReads<Uint8Array>;
 
-  constructor(objects: Objects) {
+  constructor(objects: Objects, memoryShare = 1) {
     this.#objects = objects;
+    this.#heads = new SharedReads(HEAD_BYTES_MAX * memoryShare);
+    this.#ranges = new SharedReads(RANGE_BYTES_MAX * memoryShare);
   }
 
   /** Returns undefined if the index is missing or damaged. */

@@ -42,19 +42,21 @@ interface PieceAhead {
 export class ReadAhead {
   readonly #segments: SegmentReader;
   readonly #packed: SegmentCache;
+  readonly #memoryShare: number;
   /** The pages in progress that read blocks ahead, with the end of the pieces that each has covered. */
   readonly #ends = new Map<Page, number>();
 
-  constructor(segments: SegmentReader, packed: SegmentCache) {
+  constructor(segments: SegmentReader, packed: SegmentCache, memoryShare = 1) {
     this.#segments = segments;
     this.#packed = packed;
+    this.#memoryShare = memoryShare;
   }
 
   /** Call for each piece that the page reaches, and {@link release} when the page ends. */
   advance(page: Page): void {
     if (page.next < (this.#ends.get(page) ?? 0)) return;
     this.release(page);
-    const reach = reachOf(page, 1 / (this.#ends.size + 1));
+    const reach = reachOf(page, this.#memoryShare / (this.#ends.size + 1));
     if (reach === undefined) return;
     const pieces = this.#piecesWithin(page, reach);
     for (const { piece } of pieces)

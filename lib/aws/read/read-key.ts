@@ -66,7 +66,8 @@ export async function addIndexed(context: AwsContext, tail: Tail, page: Page): P
       await requestMissingIndex(context, tail.streamId);
     return false;
   }
-  const round = page.range.expectedBytes === undefined ? SHORT_ROUND : LONG_ROUND;
+  const full = page.range.expectedBytes === undefined ? SHORT_ROUND : LONG_ROUND;
+  const round = { ...full, bytes: full.bytes * context.memoryShare };
   const wanted = indexes.filter(({ base }) => base < page.range.end).slice(0, round.indexes);
   const plan = await planRuns(context, page, { indexes: wanted, key: filter.key });
   page.skipTo(await addRuns(context, page, { ...firstRound(plan, round), key: filter.key }));

@@ -10,7 +10,12 @@ export const WINDOW_BYTES = 16 * 1024 * 1024;
 
 /** Shared by all reads of a process. */
 export class ReadWindow {
+  readonly #memoryShare: number;
   #open = 0;
+
+  constructor(memoryShare = 1) {
+    this.#memoryShare = memoryShare;
+  }
 
   /**
    * Yields the results in order. Any response starts the next request, so a slow one holds up no other. Requests end
@@ -27,7 +32,7 @@ export class ReadWindow {
     let bytes = 0;
     let isEnded = false;
     const hasRoom = (ref: Ref) =>
-      (bytes === 0 || bytes + ref.bytes <= bytesMax) &&
+      (bytes === 0 || bytes + ref.bytes <= bytesMax * this.#memoryShare) &&
       (open < SHARE_OBJECTS || this.#open < WINDOW_OBJECTS);
     const release = () => {
       open--;

@@ -125,7 +125,9 @@ async function addIndex(
   const size = encodeKeyIndex(parts).bytes.length;
   // Only a server has an interval of its own.
   const bytesMax =
-    context.maintainEveryMs === undefined ? MERGED_BYTES_MAX : SERVER_MERGED_BYTES_MAX;
+    context.maintainEveryMs === undefined
+      ? MERGED_BYTES_MAX * context.memoryShare
+      : SERVER_MERGED_BYTES_MAX;
   let broken: PlacedPiece | undefined;
   for (const index of absorbedBy({ base, size }, mergeable, bytesMax)) {
     const part = await readIndex(context, streamId, index);

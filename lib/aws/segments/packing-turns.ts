@@ -18,12 +18,17 @@ export interface PieceSize {
 
 export class PackingTurns {
   readonly #slots = new Slots(SLOTS);
+  readonly #memoryShare: number;
+
+  /** Less memory also means less CPU time, so pieces weigh more by both measures. */
+  constructor(memoryShare = 1) {
+    this.#memoryShare = memoryShare;
+  }
 
   /** A small piece never waits. */
   async run<Result>({ objects, bytes }: PieceSize, pack: () => Promise<Result>): Promise<Result> {
-    const weight = Math.ceil(
-      Math.max(SLOTS_FOR_OBJECTS * objects, SLOTS_FOR_BYTES * Math.min(bytes, 1)),
-    );
+    const slots = Math.max(SLOTS_FOR_OBJECTS * objects, SLOTS_FOR_BYTES * Math.min(bytes, 1));
+    const weight = Math.ceil(slots / this.#memoryShare);
     if (weight <= 1) return await pack();
     // A rejection inside the slots would fail every later piece.
     const [outcome] = await this.#slots.run(() => Promise.allSettled([pack()]), weight);

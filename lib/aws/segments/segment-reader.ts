@@ -59,11 +59,13 @@ interface NamedPiece {
 
 export class SegmentReader {
   readonly #objects: Objects;
-  readonly #indexes = new SharedReads<SegmentIndex>(INDEX_BYTES_MAX);
-  readonly #blocks = new SharedReads<readonly StoredChunk[]>(BLOCK_BYTES_MAX);
+  readonly #indexes: SharedReads<SegmentIndex>;
+  readonly #blocks: SharedReads<readonly StoredChunk[]>;
 
-  constructor(objects: Objects) {
+  constructor(objects: Objects, memoryShare = 1) {
     this.#objects = objects;
+    this.#indexes = new SharedReads(INDEX_BYTES_MAX * memoryShare);
+    this.#blocks = new SharedReads(BLOCK_BYTES_MAX * memoryShare);
   }
 
   /** Returns undefined if the object is missing. */
@@ -248,7 +250,8 @@ function checked<Value>(decode: () => Value): Value {
 export class SharedReads<Value> {
   readonly #recent: LRUCache<string, { readonly loading: Loading<Value> }>;
 
-  constructor(maxSize: number) {
+  constructor(bytesMax: number) {
+    const maxSize = Math.ceil(bytesMax);
     this.#recent = new LRUCache({ maxSize, maxEntrySize: maxSize });
   }
 

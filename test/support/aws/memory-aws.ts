@@ -33,6 +33,7 @@ export interface AwsLayers {
   readonly wakeDeliverer?: () => Promise<void>;
   readonly autoExpress?: AutoExpress;
   readonly throttledMs?: () => number;
+  readonly memoryMb?: number;
 }
 
 export function openMemoryAws(layers: AwsLayers = {}): MemoryAws {
@@ -58,6 +59,7 @@ function openOn(
     layout: layers.layout,
     autoExpress: layers.autoExpress,
     throttledMs: layers.throttledMs,
+    memoryMb: layers.memoryMb,
     clock: parts.clock,
     random: createSystemRandom(),
     meter,
