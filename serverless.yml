@@ -79,11 +79,11 @@ custom:
     Retain: RetainExceptOnCreate
     Delete: Delete
 
-# `npm run build` writes the bundles. Each function lists its own.
+# `npm run build` writes the bundles. Each function lists its own, and has those that load on first use.
 package:
   individually: true
   excludeDevDependencies: false
-  patterns: ['!**', 'dist/NOTICES.txt']
+  patterns: ['!**', 'dist/NOTICES.txt', 'dist/late/*.cjs']
 
 functions:
   - ${file(infra/functions.yml)}

@@ -14,7 +14,7 @@ enabled:
       # An HTTP API gives up after 30 s.
       timeout: 29
       package:
-        patterns: ['dist/api.js']
+        patterns: ['dist/api.{js,cjs}']
       events:
         - httpApi:
             method: '*'

@@ -13,7 +13,7 @@ enabled:
       memorySize: ${self:custom.settings.memory_mb}
       timeout: 60
       package:
-        patterns: ['dist/api.js']
+        patterns: ['dist/api.{js,cjs}']
       url:
         authorizer: aws_iam
         invokeMode: ${self:custom.settings.invoke_mode}

@@ -1,12 +1,12 @@
 /**
- * Builds one reproducible, self-contained bundle per function. The OpenAPI document is precomputed to shorten cold
- * starts.
+ * Builds reproducible bundles of the functions. Half of a function's init is spent on parsing, so each function is a
+ * short entry file and a main bundle, and large parts that few instances need are files that load on first use.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { basename, isAbsolute, join, relative } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
-import { build, type Metafile, type Plugin } from 'esbuild';
+import { type BuildOptions as BundleOptions, build, type Metafile, type Plugin } from 'esbuild';
 import { ROUTES } from '../lib/http/app.ts';
 import { buildDocument } from '../lib/http/openapi/build-document.ts';
 import { LIBRARIES, prebuiltConsole } from './build-console.ts';
@@ -21,21 +21,60 @@ export interface BuildOptions {
   readonly store?: string;
 }
 
-export function buildFunctions(options: BuildOptions): Promise<Metafile> {
-  return bundleForLambda(
-    FUNCTIONS.map((name) => `functions/${name}.ts`),
-    options,
-  );
+/**
+ * By file name. Each gets its own copy of what it imports, so it must share no state or class with the main bundle.
+ * Rare routes do share them, and would save less than a tenth of init.
+ */
+const LATE_MODULES: Readonly<Record<string, string>> = {
+  console: join(ROOT, 'lib/console-page.ts'),
+  openapi: join(ROOT, 'lib/http/openapi/build-document.ts'),
+  croner: 'croner',
+  re2js: 're2js',
+};
+
+export async function buildFunctions({ outdir, store }: BuildOptions): Promise<Metafile> {
+  const outExtension = { '.js': '.cjs' };
+  const main = await bundle({
+    entryPoints: FUNCTIONS.map((name) => `functions/${name}.ts`),
+    outdir,
+    outExtension,
+    ...(store !== undefined && { logLevel: 'error' }),
+    plugins: [lateModules, ...(store === undefined ? [] : [otherStore(store)])],
+  });
+  const late = await bundle({
+    entryPoints: LATE_MODULES,
+    outdir: join(outdir, 'late'),
+    outExtension,
+    plugins: [writtenDescription, prebuiltConsole],
+  });
+  // Lambda imports a handler's file, for which Node scans all of it for exports and tests it for module syntax.
+  for (const name of FUNCTIONS)
+    writeFileSync(
+      join(outdir, `${name}.js`),
+      `const main = require('./${name}.cjs');\n${exportsOf(name)}`,
+    );
+  const metafile = {
+    inputs: { ...main.inputs, ...late.inputs },
+    outputs: { ...main.outputs, ...late.outputs },
+  };
+  finishFolder(outdir, metafile, LIBRARIES);
+  return metafile;
 }
 
-export async function bundleForLambda(
-  entryPoints: string[],
-  { outdir, store }: BuildOptions,
-): Promise<Metafile> {
+/** In a form that Node's scan finds. */
+function exportsOf(name: (typeof FUNCTIONS)[number]): string {
+  const handlers = name === 'api' ? ['handler', 'buffered'] : ['handler'];
+  return handlers.map((handler) => `exports.${handler} = main.${handler};\n`).join('');
+}
+
+/** One self-contained file for each entry point. */
+export async function bundleForLambda(entryPoints: string[], outdir: string): Promise<void> {
+  finishFolder(outdir, await bundle({ entryPoints, outdir }), []);
+}
+
+async function bundle({ plugins = [], ...options }: BundleOptions): Promise<Metafile> {
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints,
-    outdir,
     bundle: true,
     minify: true,
     platform: 'node',
@@ -45,26 +84,42 @@ export async function bundleForLambda(
     // Prefer ES modules, which can be tree-shaken.
     mainFields: ['module', 'main'],
     legalComments: 'none',
+    ...options,
     metafile: true,
-    logLevel: store === undefined ? 'warning' : 'error',
-    plugins: [
-      writtenDescription,
-      prebuiltConsole,
-      environmentCredentials,
-      usedOperations,
-      ...(store === undefined ? [] : [otherStore(store)]),
-    ],
+    plugins: [environmentCredentials, usedOperations, ...plugins],
   });
-  // Makes Node load the bundles as CommonJS locally too, as it does on Lambda.
-  writeFileSync(join(outdir, 'package.json'), '{ "type": "commonjs" }\n');
-  writeNotices(outdir, metafile, 'lib/console-page.ts' in metafile.inputs ? LIBRARIES : []);
   return metafile;
 }
 
-/**
- * Inlines the OpenAPI document, so that the bundle need not generate it. It is compressed, because a cold start
- * parses the whole bundle and few instances serve the document.
- */
+function finishFolder(outdir: string, metafile: Metafile, embedded: readonly string[]): void {
+  // Makes Node load the bundles as CommonJS locally too, as it does on Lambda.
+  writeFileSync(join(outdir, 'package.json'), '{ "type": "commonjs" }\n');
+  writeNotices(outdir, metafile, embedded);
+}
+
+/** Replaces each late module by getters that load its file. Unlike `import()`, that also suits synchronous code. */
+const lateModules: Plugin = {
+  name: 'late-modules',
+  setup({ onResolve, onLoad }) {
+    const names = new Map(Object.entries(LATE_MODULES).map(([name, module]) => [module, name]));
+    const filter = new RegExp(`(?:${[...names.keys()].map((one) => basename(one)).join('|')})$`);
+    onResolve({ filter, namespace: 'file' }, ({ path, resolveDir }) => {
+      const name = names.get(path) ?? names.get(join(resolveDir, path));
+      return name === undefined ? undefined : { path: name, namespace: 'late' };
+    });
+    onResolve({ filter: /./, namespace: 'late' }, ({ path }) => ({ path, external: true }));
+    onLoad({ filter: /./, namespace: 'late' }, async ({ path: name }) => {
+      const module = LATE_MODULES[name] ?? '';
+      const exported = await import(isAbsolute(module) ? pathToFileURL(module).href : module);
+      const getters = Object.keys(exported).map(
+        (key) => `get ${key}() { return (file ??= require('./late/${name}.cjs')).${key}; }`,
+      );
+      return { contents: `let file; module.exports = { ${getters.join(', ')} };` };
+    });
+  },
+};
+
+/** Inlines the compressed OpenAPI document, so that a function need not generate it. */
 const writtenDescription: Plugin = {
   name: 'written-description',
   setup({ onLoad }) {

@@ -74,7 +74,7 @@ async function bundleLocal(): Promise<void> {
 
 /** The construct cannot run osls or a bundler while a stack is synthesized. */
 async function buildForCdk(): Promise<void> {
-  await bundleForLambda(['lib/cdk/apply-definitions.ts'], { outdir: join(OUT, 'cdk') });
+  await bundleForLambda(['lib/cdk/apply-definitions.ts'], join(OUT, 'cdk'));
   const command = [join(OUT, 'lib/cli/varve.js'), 'template', `--out=${join(OUT, 'template')}`];
   execFileSync(process.execPath, [...command, '--param=scoped_api=enabled'], { stdio: 'pipe' });
 }

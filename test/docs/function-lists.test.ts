@@ -34,7 +34,7 @@ test('the build has the bundle of every function', () => {
   const bundles = Object.values(ALL).flatMap((one) => one.package.patterns);
   const built = listIn('scripts/build-functions.ts', /const FUNCTIONS = .*/);
 
-  expect(new Set([...built].map((name) => `dist/${name}.js`))).toEqual(new Set(bundles));
+  expect(new Set([...built].map((name) => `dist/${name}.{js,cjs}`))).toEqual(new Set(bundles));
 });
 
 test('varve doctor requires the functions that every stage has', () => {

@@ -17,7 +17,7 @@ afterAll(() => {
 });
 
 const bytes = (outdir: string | undefined, name: string) =>
-  readFileSync(join(outdir ?? '', `${name}.js`), 'utf8');
+  readFileSync(join(outdir ?? '', `${name}.cjs`), 'utf8');
 
 test.each(FUNCTIONS)('the %s bundle is reproducible', (name) => {
   expect(bytes(outdirs[0], name)).toBe(bytes(outdirs[1], name));
@@ -51,7 +51,7 @@ test('the OpenAPI document is generated at build time, not at startup', () => {
 /** All of zod, with its locales, is 443 KiB and adds 15 ms to startup. */
 test('zod is tree-shaken', () => {
   const [, output] =
-    Object.entries(metafile.outputs).find(([file]) => file.endsWith('api.js')) ?? [];
+    Object.entries(metafile.outputs).find(([file]) => file.endsWith('api.cjs')) ?? [];
   const zod = Object.entries(output?.inputs ?? {}).filter(([input]) => input.includes('/zod/'));
   const size = zod.reduce((sum, [, { bytesInOutput }]) => sum + bytesInOutput, 0);
 
@@ -64,5 +64,5 @@ test('only the function that validates requests loads zod', () => {
     Object.keys(inputs).some((input) => input.includes('/zod/')),
   );
 
-  expect(loading.map(([file]) => file.split('/').at(-1))).toEqual(['api.js']);
+  expect(loading.map(([file]) => file.split('/').at(-1))).toEqual(['api.cjs']);
 });

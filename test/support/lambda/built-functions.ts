@@ -9,6 +9,7 @@ import { buildFunctions } from '../../../scripts/build-functions.ts';
 const MEMORY_STORE = fileURLToPath(new URL('memory-function-store.ts', import.meta.url));
 
 export interface BuiltFunctions {
+  readonly folder: string;
   /** Loads a bundle as the runtime does. The module is cached. */
   load(name: 'api' | 'deliver' | 'maintain'): Record<string, unknown>;
   /** Loads another instance, which shares no memory with the others. */
@@ -31,10 +32,11 @@ async function build(): Promise<BuiltFunctions> {
   const require = createRequire(import.meta.url);
   let instances = 0;
   return {
+    folder: outdir,
     load: (name) => require(join(outdir, `${name}.js`)),
     start(name) {
-      const copy = join(outdir, `${name}-${instances++}.js`);
-      copyFileSync(join(outdir, `${name}.js`), copy);
+      const copy = join(outdir, `${name}-${instances++}.cjs`);
+      copyFileSync(join(outdir, `${name}.cjs`), copy);
       return require(copy);
     },
   };
