@@ -15,7 +15,12 @@ import { VERSION } from '../lib/version.ts';
 import { functionDependencies, oncePerInstance } from './components.ts';
 import { writeLogLine } from './log-lines.ts';
 import { createRoleScopes } from './role-scopes.ts';
-import { type RuntimeContext, type StreamingRuntime, streamingRuntime } from './runtime.ts';
+import {
+  type RuntimeContext,
+  type StreamingRuntime,
+  startDuringInit,
+  streamingRuntime,
+} from './runtime.ts';
 
 const api = oncePerInstance(async () => {
   const { settings, store, components, meter, telemetry } = await functionDependencies();
@@ -39,6 +44,8 @@ const api = oncePerInstance(async () => {
   const access = authenticator && { authenticator, audit };
   return createLambdaApp({ ...service, access, closing, unsent, turns }, settings, roles);
 });
+
+startDuringInit(api);
 
 export async function buffered(event: HttpEvent, context: RuntimeContext) {
   return await (await api()).buffer(event, context);

@@ -3,7 +3,11 @@
 import { withOrphanRemoval } from '../lib/services/delayed/drop-orphans.ts';
 import { withPolicyRollout } from '../lib/services/policies/change-policies.ts';
 import { writeBacklogMetrics } from './backlog-metrics.ts';
+import { functionDependencies } from './components.ts';
+import { startDuringInit } from './runtime.ts';
 import { scheduled } from './scheduled.ts';
+
+startDuringInit(functionDependencies);
 
 export const handler = scheduled('maintained', async (dependencies, signal) => {
   const { store, components } = dependencies;

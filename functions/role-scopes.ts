@@ -1,6 +1,6 @@
 /** Gives the IAM role of a request the scopes in its Parameter Store parameter (SPEC A17). */
 import { LRUCache } from 'lru-cache';
-import { signedFetch } from '../lib/client/lambda.ts';
+import { createSigner, sendPost } from '../lib/aws/sdk/signed-post.ts';
 import { type Principal, resolveScopes } from '../lib/core/access/permission.ts';
 import { isWaiting } from '../lib/core/clock-skew.ts';
 import type { Clock } from '../lib/ports/clock.ts';
@@ -10,6 +10,12 @@ export interface RoleSettings {
   /** A role's parameter is `PATH/ACCOUNT/ROLE`. */
   readonly path: string;
   readonly endpoint: string;
+  readonly region: string;
+}
+
+interface ParameterResponse {
+  readonly Parameter?: { readonly Value: string };
+  readonly __type?: string;
 }
 
 interface Mapping {
@@ -24,16 +30,16 @@ const FRESH_MS = 60_000;
 const RETRY_MS = 5_000;
 /** How long a mapping outlasts throttling or an outage of Parameter Store. */
 const STALE_MS_MAX = 300_000;
-const REQUEST_MS_MAX = 2_000;
 
-export function createRoleScopes({ path, endpoint }: RoleSettings, clock: Clock) {
+export function createRoleScopes({ path, ...store }: RoleSettings, clock: Clock) {
+  const readParameter = createParameterReader(store);
   const mappings = new LRUCache<string, Mapping>({ max: 1_000 });
 
   async function scopesIn(name: string): Promise<string | undefined> {
     const [known, readMs] = [mappings.get(name), clock.nowMs()];
     if (known && isWaiting(known.nextReadMs, readMs, FRESH_MS)) return known.scopes;
     try {
-      const scopes = await readParameter(endpoint, name);
+      const scopes = await readParameter(name);
       mappings.set(name, { scopes, readMs, nextReadMs: readMs + (scopes ? FRESH_MS : RETRY_MS) });
       return scopes;
     } catch (cause) {
@@ -72,18 +78,21 @@ function forbidden(reason: string): LogError {
   return new LogError(reason, { code: 'forbidden' });
 }
 
-async function readParameter(endpoint: string, Name: string): Promise<string | undefined> {
-  const response = await signedFetch({ service: 'ssm' })(endpoint, {
-    method: 'POST',
-    headers: {
-      'content-type': 'application/x-amz-json-1.1',
-      'x-amz-target': 'AmazonSSM.GetParameter',
-    },
-    body: JSON.stringify({ Name }),
-    signal: AbortSignal.timeout(REQUEST_MS_MAX),
-  });
-  const { Parameter, __type: type = `status ${response.status}` } = Object(await response.json());
-  if (response.ok) return Parameter.Value;
-  if (type.endsWith('ParameterNotFound')) return undefined;
-  throw new Error(type);
+function createParameterReader({
+  endpoint,
+  region,
+}: Omit<RoleSettings, 'path'>): (name: string) => Promise<string | undefined> {
+  const sign = createSigner({ service: 'ssm', region });
+  const headers = {
+    'content-type': 'application/x-amz-json-1.1',
+    'x-amz-target': 'AmazonSSM.GetParameter',
+  };
+  return async (Name) => {
+    const post = await sign({ url: new URL(endpoint), headers, body: JSON.stringify({ Name }) });
+    const { status, text } = await sendPost(post);
+    const { Parameter, __type: type = `status ${status}` }: ParameterResponse = JSON.parse(text);
+    if (status === 200) return Parameter?.Value;
+    if (type.endsWith('ParameterNotFound')) return undefined;
+    throw new Error(type);
+  };
 }

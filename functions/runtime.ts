@@ -1,4 +1,5 @@
 /** Types and globals of the Lambda runtime. */
+import { env } from 'node:process';
 import type { HttpEvent } from '../lib/http/lambda/http-event.ts';
 import type { LambdaContext } from '../lib/http/lambda/lambda-app.ts';
 import type { ResponseHead, ResponseStream } from '../lib/http/lambda/streamed-response.ts';
@@ -21,6 +22,14 @@ export interface StreamingRuntime {
 
 declare global {
   var awslambda: Partial<StreamingRuntime> | undefined;
+}
+
+/**
+ * On Lambda, starts work before the first invocation, while the CPU is reported to be unthrottled. The work must send no
+ * request, because the instance can then be frozen. The first invocation repeats work that failed, and reports it.
+ */
+export function startDuringInit(build: () => Promise<unknown>, environment = env): void {
+  if (environment['AWS_LAMBDA_FUNCTION_NAME']) build().catch(() => {});
 }
 
 /** Returns undefined if the runtime cannot stream. The global alone proves nothing: the AWS SDK creates it too. */

@@ -118,7 +118,8 @@ function backlogMetrics(environment: Environment): Pick<FunctionSettings, 'backl
 function roles(environment: Environment): Pick<FunctionSettings, 'roles'> {
   if (environment['VARVE_ROLES_PATH'] === undefined) return {};
   const endpoint = environment['AWS_ENDPOINT_URL'] || text('VARVE_ROLES_ENDPOINT', environment);
-  return { roles: { path: text('VARVE_ROLES_PATH', environment), endpoint } };
+  const region = text('AWS_REGION', environment);
+  return { roles: { path: text('VARVE_ROLES_PATH', environment), endpoint, region } };
 }
 
 function text(name: string, environment: Environment): string {

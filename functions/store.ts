@@ -24,5 +24,5 @@ export async function openStore({
   settings,
   ...dependencies
 }: StoreOptions): Promise<FunctionStore> {
-  return { kind: 'aws', ...openAws(settings, dependencies) };
+  return { kind: 'aws', ...openAws({ ...settings, isEager: true }, dependencies) };
 }

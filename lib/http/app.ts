@@ -95,6 +95,8 @@ interface Endpoint {
 }
 
 export function createApp(options: HttpOptions): App {
+  // The first match compiles the routes, which the first request would otherwise wait for.
+  apiRouter().match('GET', '/');
   return {
     async handle(raw, connection, ingress) {
       const { inFlight, route } = options.metrics;

@@ -90,7 +90,7 @@ test('A17: a role has only its scopes, and every other caller is refused', async
 
 test('A17: a change applies within a minute, and a mapping outlasts throttling for five', async () => {
   let nowMs = 0;
-  const identify = createRoleScopes({ path, endpoint }, { nowMs: () => nowMs });
+  const identify = createRoleScopes({ path, endpoint, region: 'test' }, { nowMs: () => nowMs });
   const at = (seconds) => {
     nowMs = seconds * 1_000;
     return identify(session('writer')).then(

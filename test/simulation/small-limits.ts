@@ -60,6 +60,7 @@ export const SMALL_LIMITS: readonly Patch[] = [
   },
   limit('aws/values/legacy-store.ts', 'VALUES_PER_SCAN', ['32', '2']),
   limit('aws/values/spill-journal.ts', 'ENTRIES_PER_SPILL', ['16', '2']),
+  limit('aws/values/entry-items.ts', 'WRITES_PER_CONNECTION', ['4', '1']),
   limit('aws/values/spill-journal.ts', 'ENTRIES_KEPT', ['8', '1']),
   limit('aws/values/spill-journal.ts', 'ENTRIES_REMOVED_MAX', ['160', '3']),
   limit('aws/values/journal-store.ts', 'CHECKED_MAX', ['128', '5']),

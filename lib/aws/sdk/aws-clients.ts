@@ -1,11 +1,10 @@
-/** Creates the SDK clients and their connection pools lazily, with retries disabled (see aws-call.ts). */
+/** Creates the SDK clients and their connection pools, by default on first use, with retries disabled (see aws-call.ts). */
 
-import { Agent as HttpAgent } from 'node:http';
-import { Agent as HttpsAgent } from 'node:https';
 import { DynamoDBClient, type DynamoDBClientConfig } from '@aws-sdk/client-dynamodb';
 import { S3Client } from '@aws-sdk/client-s3';
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import type { Clock } from '../../ports/clock.ts';
+import { type ConnectionPool, createConnectionPool } from './connection-pool.ts';
 import { SigningHash } from './signing-hash.ts';
 
 type RequestHandler = DynamoDBClient['config']['requestHandler'];
@@ -24,6 +23,8 @@ export interface AwsSettings extends ServiceSettings {
   readonly region: string;
   /** Overrides the other settings for one service. */
   readonly services?: { readonly [Name in AwsService]?: ServiceSettings };
+  /** Creates both clients at once, without connecting. */
+  readonly isEager?: boolean;
   /** Intercepts the clients' HTTP requests. */
   readonly wrapHandler?: (handler: RequestHandler) => RequestHandler;
 }
@@ -62,7 +63,7 @@ export function createAwsClients(settings: AwsSettings, clock: Pick<Clock, 'nowM
     });
     return dynamodb;
   };
-  return {
+  const clients: AwsClients = {
     dynamodb: dynamodbClient,
     tableTimeMs: () => tableTimeMs,
     credentials: settings.services?.dynamodb?.credentials
@@ -80,6 +81,8 @@ export function createAwsClients(settings: AwsSettings, clock: Pick<Clock, 'nowM
       s3?.destroy();
     },
   };
+  if (settings.isEager) for (const create of [clients.dynamodb, clients.s3]) create();
+  return clients;
 }
 
 function clientConfig({ region, endpoint, credentials }: AwsSettings, { agents }: ConnectionPool) {
@@ -113,49 +116,4 @@ function wrapped<Client extends { readonly config: { requestHandler: RequestHand
     client.config.requestHandler = wrapHandler(client.config.requestHandler);
   }
   return client;
-}
-
-/** More than the concurrent requests of one process: with the SDK's default of 50, 64 would queue. */
-export const SOCKETS_MAX = 256;
-/** A handshake after such a pause costs less than recovering a write with an unknown outcome. */
-const IDLE_MS_MAX = 10_000;
-const DEAD_CONNECTION = new Set<unknown>(['ECONNRESET', 'EPIPE', 'ETIMEDOUT']);
-
-export interface ConnectionPool {
-  readonly agents: { readonly httpAgent: HttpAgent; readonly httpsAgent: HttpsAgent };
-  middleware<Args, Result>(next: (args: Args) => Promise<Result>): (args: Args) => Promise<Result>;
-}
-
-/**
- * Keep-alive connections of one SDK client. A frozen function instance runs no timers and does not see its
- * connections close, so idle ones are discarded by wall-clock age before each request, and all of them after a reset.
- * Otherwise every retry would pick the next dead connection.
- */
-function createConnectionPool(clock: Pick<Clock, 'nowMs'>): ConnectionPool {
-  const options = { keepAlive: true, maxSockets: SOCKETS_MAX };
-  const agents = { httpAgent: new HttpAgent(options), httpsAgent: new HttpsAgent(options) };
-  const freedMs = new WeakMap<object, number>();
-  for (const agent of Object.values(agents)) {
-    agent.on('free', (socket: object) => freedMs.set(socket, clock.nowMs()));
-  }
-  function discardIdle(idleMsMax: number): void {
-    const nowMs = clock.nowMs();
-    const byHost = Object.values(agents).flatMap(({ freeSockets }) => Object.values(freeSockets));
-    for (const sockets of byHost) {
-      for (const socket of sockets ?? [])
-        if (Math.abs(nowMs - (freedMs.get(socket) ?? 0)) > idleMsMax) socket.destroy();
-    }
-  }
-  return {
-    agents,
-    middleware: (next) => async (args) => {
-      discardIdle(IDLE_MS_MAX);
-      try {
-        return await next(args);
-      } catch (error) {
-        if (DEAD_CONNECTION.has(Object(error).code)) discardIdle(Number.NEGATIVE_INFINITY);
-        throw error;
-      }
-    },
-  };
 }

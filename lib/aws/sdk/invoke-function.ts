@@ -1,12 +1,7 @@
-/**
- * Invokes a Lambda function with one signed request. A third SDK client would slow every cold
- * start of the API, for a call that few requests make.
- */
-import { defaultProvider } from '@aws-sdk/credential-provider-node';
-import { Sha256 } from '@smithy/core/checksum';
-import { SignatureV4 } from '@smithy/signature-v4';
+/** Invokes a Lambda function with one signed request. */
 import { awsPartition } from '../../core/aws-partition.ts';
 import { InvokeRefused } from '../shared/retry-invoke.ts';
+import { type Credentials, createSigner, type Post, sendPost } from './signed-post.ts';
 
 export interface InvokeOptions {
   readonly region: string;
@@ -17,15 +12,6 @@ export interface InvokeOptions {
   readonly credentials?: () => Promise<Credentials>;
 }
 
-interface Credentials {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken?: string;
-}
-
-/** Short, because a publish waits for it and the function runs within a minute anyway. */
-const TIMEOUT_MS = 2_000;
-
 export interface Invocation {
   /** A name or ARN, with an optional alias. */
   readonly functionName: string;
@@ -33,33 +19,16 @@ export interface Invocation {
   readonly body: Uint8Array | string;
 }
 
-export type InvokeSigner = (
-  invocation: Invocation,
-) => Promise<{ readonly url: URL; readonly headers: Record<string, string> }>;
+export type InvokeSigner = (invocation: Invocation) => Promise<Post>;
 
 /** Sends no `X-Amzn-Trace-Id`, so Lambda does not count the call towards a recursive loop (SPEC PU12). */
 export function createInvokeSigner(options: Omit<InvokeOptions, 'functionName'>): InvokeSigner {
-  const { region, credentials = defaultProvider() } = options;
+  const { region, credentials } = options;
   const { endpoint = `https://lambda.${region}.${awsPartition(region).domain}` } = options;
-  const signer = new SignatureV4({
-    service: 'lambda',
-    region,
-    credentials,
-    sha256: Sha256,
-    applyChecksum: false,
-  });
-  return async ({ functionName, type, body }) => {
+  const sign = createSigner({ service: 'lambda', region, credentials });
+  return ({ functionName, type, body }) => {
     const path = `/2015-03-31/functions/${encodeURIComponent(functionName)}/invocations`;
-    const url = new URL(path, endpoint);
-    const { headers } = await signer.sign({
-      method: 'POST',
-      protocol: url.protocol,
-      hostname: url.hostname,
-      path,
-      headers: { host: url.host, 'x-amz-invocation-type': type },
-      body,
-    });
-    return { url, headers };
+    return sign({ url: new URL(path, endpoint), headers: { 'x-amz-invocation-type': type }, body });
   };
 }
 
@@ -68,16 +37,9 @@ export function createInvoke(options: InvokeOptions): (event?: string) => Promis
   const { functionName } = options;
   const sign = createInvokeSigner(options);
   return async (body = '') => {
-    const { url, headers } = await sign({ functionName, type: 'Event', body });
-    const response = await fetch(url, {
-      method: 'POST',
-      headers,
-      body,
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-    });
-    await response.body?.cancel();
-    if (response.ok) return;
-    const Failure = response.status === 403 || response.status === 404 ? InvokeRefused : Error;
-    throw new Failure(`invoking ${functionName} failed with status ${response.status}`);
+    const { status } = await sendPost(await sign({ functionName, type: 'Event', body }));
+    if (status >= 200 && status < 300) return;
+    const Failure = status === 403 || status === 404 ? InvokeRefused : Error;
+    throw new Failure(`invoking ${functionName} failed with status ${status}`);
   };
 }

@@ -13,6 +13,8 @@ import { hashText, type JournalEntry } from './journal.ts';
 
 /** Bounded by the connections a process can spare. */
 const WRITES_MAX = 32;
+/** A new connection costs more CPU time than several writes, and a publish waits for its spill. */
+const WRITES_PER_CONNECTION = 4;
 /** Bounds the writes that concurrent spills duplicate. */
 const STEP_ENTRIES = 16;
 /** Far more than DynamoDB's clock can differ from an instance's. */
@@ -43,7 +45,7 @@ export async function putEntries(
   id: StreamId,
   entries: readonly JournalEntry[],
 ): Promise<void> {
-  const slots = new Slots(WRITES_MAX);
+  const slots = new Slots(Math.min(WRITES_MAX, Math.ceil(entries.length / WRITES_PER_CONNECTION)));
   await allEnded(entries.map((entry) => slots.run(() => putEntry(table, id, entry))));
 }
 

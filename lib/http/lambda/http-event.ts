@@ -1,9 +1,12 @@
 /**
- * Converts a Lambda event (payload 2.0) to a `Request`. Function URLs pass the raw path. HTTP APIs decode
- * everything except `%25`, so there a name containing `/` or `?` is ambiguous.
+ * Converts a Lambda event (payload 2.0) to a request. A `Request` would load Node's `fetch`, which costs more than a
+ * publish. Function URLs pass the raw path. HTTP APIs decode everything except `%25`, so there a name containing `/`
+ * or `?` is ambiguous.
  */
 import { isUtf8 } from 'node:buffer';
 import { LogError } from '../../services/shared/log-error.ts';
+import type { PlainRequest } from '../body/read-body.ts';
+import { NodeHeaders } from '../server/node-request.ts';
 
 export interface HttpEvent {
   readonly rawPath: string;
@@ -20,8 +23,8 @@ export interface HttpEvent {
 }
 
 export interface EventRequest {
-  readonly request: Request;
-  /** The path with its dot segments, which `Request` resolves. */
+  readonly request: PlainRequest;
+  /** The path with its dot segments, which `request.url` has resolved. */
   readonly target: string;
 }
 
@@ -31,22 +34,34 @@ export interface RequestOptions {
   readonly signal: AbortSignal;
 }
 
+const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
+const FORBIDDEN_METHOD = /^(?:CONNECT|TRACE|TRACK)$/i;
+const OUTER_WHITESPACE = /^[\t\n\r ]+|(?<![\t\n\r ])[\t\n\r ]+$/g;
+
 /** Throws TypeError for an invalid request, such as one with a forbidden method. */
 export function requestOf(event: HttpEvent, { requestId, signal }: RequestOptions): EventRequest {
   const { method } = event.requestContext.http;
+  if (!TOKEN.test(method) || FORBIDDEN_METHOD.test(method))
+    throw new TypeError('the method is invalid');
   const target = escapePath(event.rawPath);
   const query =
     event.rawQueryString === '' ? '' : `?${event.rawQueryString.replaceAll('#', '%23')}`;
   const sent = method === 'GET' || method === 'HEAD' ? undefined : bodyOf(event);
   const headers = headersOf(event, sent);
   if (!headers.has('x-request-id')) headers.set('x-request-id', requestId);
-  const body = sent !== undefined && isChanged(event, sent) ? failingBody() : sent;
-  const request = new Request(`${originOf(event)}${target}${query}`, {
+  // Fails on read, which preserves the usual order of errors.
+  const bytes = async (): Promise<Uint8Array> => {
+    if (sent !== undefined && isChanged(event, sent)) throw alteredBodyError();
+    return sent ?? new Uint8Array();
+  };
+  const request: PlainRequest = {
     method,
-    headers,
+    url: new URL(`${originOf(event)}${target}${query}`).href,
+    headers: new NodeHeaders([...headers].flat()),
     signal,
-    ...(body && { body, duplex: 'half' }),
-  });
+    bytes,
+    body: sent === undefined ? null : inOnePiece(bytes),
+  };
   return { request, target };
 }
 
@@ -74,24 +89,25 @@ function isChanged({ headers, isBase64Encoded }: HttpEvent, body: Buffer): boole
   return isCoded || (length !== undefined && Number(length) !== body.length);
 }
 
-/** Fails on read, which preserves the usual order of errors. */
-function failingBody(): ReadableStream<Uint8Array> {
-  return new ReadableStream({
-    pull(controller) {
-      controller.error(
-        new LogError(
-          'the gateway decoded the body as text and altered it; send UTF-8 without Content-Encoding, or use application/octet-stream',
-          { code: 'unsupported_media_type', details: { field: 'Content-Type' } },
-        ),
-      );
-    },
-  });
+async function* inOnePiece(bytes: () => Promise<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield await bytes();
 }
 
-function headersOf(event: HttpEvent, body: Buffer | undefined): Headers {
-  const headers = new Headers();
-  for (const [name, value] of Object.entries(event.headers)) {
-    if (value !== undefined) headers.set(name, sentBytes(value));
+function alteredBodyError(): LogError {
+  return new LogError(
+    'the gateway decoded the body as text and altered it; send UTF-8 without Content-Encoding, or use application/octet-stream',
+    { code: 'unsupported_media_type', details: { field: 'Content-Type' } },
+  );
+}
+
+/** Trims and validates as `Headers` does. */
+function headersOf(event: HttpEvent, body: Buffer | undefined): Map<string, string> {
+  const headers = new Map<string, string>();
+  for (const [name, sent] of Object.entries(event.headers)) {
+    if (sent === undefined) continue;
+    const value = sentBytes(sent).replace(OUTER_WHITESPACE, '');
+    if (!TOKEN.test(name) || /[\0\n\r]/.test(value)) throw new TypeError('a header is invalid');
+    headers.set(name.toLowerCase(), value);
   }
   // The original length may include framing that the gateway removed.
   if (headers.has('content-length')) headers.set('content-length', String(body?.length ?? 0));
@@ -100,6 +116,7 @@ function headersOf(event: HttpEvent, body: Buffer | undefined): Headers {
 
 /** Converts the gateway's decoded text to Node's form, one character per byte. */
 function sentBytes(value: string): string {
+  if (!/[^\0-\x7f]/.test(value)) return value;
   const isBytes = !/[^\0-\xff]/.test(value) && isUtf8(Buffer.from(value, 'latin1'));
   return isBytes ? value : Buffer.from(value, 'utf8').toString('latin1');
 }

@@ -89,7 +89,7 @@ export class NodeRequest implements PlainRequest {
 }
 
 /** Joins repeated headers as `Headers` does. Node's own object would drop a second `Authorization` or `Content-Type`. */
-class NodeHeaders implements RequestHeaders {
+export class NodeHeaders implements RequestHeaders {
   readonly #values = new Map<string, string>();
 
   constructor(raw: readonly string[]) {

@@ -7,7 +7,7 @@ import {
   WINDOW_BYTES,
   WINDOW_OBJECTS,
 } from '../../../lib/aws/read/read-window.ts';
-import { SOCKETS_MAX } from '../../../lib/aws/sdk/aws-clients.ts';
+import { SOCKETS_MAX } from '../../../lib/aws/sdk/connection-pool.ts';
 
 /** A read whose requests end when the test says so. */
 function begin(window: ReadWindow, sizes: readonly number[]) {

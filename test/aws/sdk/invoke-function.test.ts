@@ -87,6 +87,15 @@ describe('an invocation', () => {
     ]);
   });
 
+  test('DR8: is sent without fetch', async () => {
+    const send = vi.spyOn(globalThis, 'fetch');
+    onTestFinished(() => send.mockRestore());
+    const { invoke, close } = await serve(202);
+    await invoke();
+    close();
+    expect(send).not.toHaveBeenCalled();
+  });
+
   test('that is rejected throws with the status', async () => {
     const { invoke, close } = await serve(403);
     await expect(invoke()).rejects.toThrow('invoking varve-dev-deliver failed with status 403');

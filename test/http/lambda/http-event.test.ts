@@ -57,7 +57,7 @@ test.each([
   [Buffer.from([0, 255, 128]).toString('base64'), true],
 ])('a body is decoded to its bytes: %s', async (body, isBase64Encoded) => {
   const { request } = requestFrom({ body, isBase64Encoded }, 'POST');
-  const bytes = Buffer.from(await request.arrayBuffer());
+  const bytes = Buffer.from(await request.bytes());
 
   expect(bytes).toEqual(Buffer.from(body, isBase64Encoded ? 'base64' : 'utf8'));
 });
@@ -78,7 +78,7 @@ test.each([
   async (_kind, headers, body) => {
     const { request } = requestFrom({ headers, body, isBase64Encoded: false }, 'POST');
 
-    await expect(request.arrayBuffer()).rejects.toMatchObject({ code: 'unsupported_media_type' });
+    await expect(request.bytes()).rejects.toMatchObject({ code: 'unsupported_media_type' });
   },
 );
 
@@ -89,7 +89,7 @@ test.each([
 ])('P10: an intact body is accepted: %j', async (headers, body, isBase64Encoded) => {
   const { request } = requestFrom({ headers, body, isBase64Encoded }, 'POST');
 
-  expect(Buffer.from(await request.arrayBuffer())).toEqual(
+  expect(Buffer.from(await request.bytes())).toEqual(
     Buffer.from(body, isBase64Encoded ? 'base64' : 'utf8'),
   );
 });
@@ -127,6 +127,16 @@ test.each([
   const headers = { 'x-forwarded-proto': scheme };
 
   expect(new URL(requestFrom({ requestContext, headers }).request.url).origin).toBe(origin);
+});
+
+test.each([{ 'a b': 'c' }, { a: 'b\r\nc: d' }, { a: 'b\0' }])('the header %j throws', (headers) => {
+  expect(() => requestFrom({ headers })).toThrow(TypeError);
+});
+
+test('a header has a lower-case name and no outer whitespace', () => {
+  const { headers } = requestFrom({ headers: { 'X-Note': '\t a  b \r\n' } }).request;
+
+  expect(headers.get('x-note')).toBe('a  b');
 });
 
 test('an unsupported method throws', () => {
