@@ -13,6 +13,7 @@ import { measureBeside } from './baseline.ts';
 import { drawChart } from './chart.ts';
 import { compareReports } from './compare.ts';
 import { startAll } from './contenders/start-all.ts';
+import { measureFunctions } from './functions/function-rows.ts';
 import { loadBodies, randomBodies } from './messages.ts';
 import { pinSides } from './pinning.ts';
 import { describeRun, formatResult, loadReport, type Result, saveReport } from './results.ts';
@@ -70,6 +71,7 @@ const GROUPS = {
   queues: measureQueues,
   expiries: measureExpiries,
   push: measurePush,
+  lambda: measureFunctions,
 };
 
 async function main(): Promise<void> {

@@ -82,7 +82,12 @@ export function createFleet(seed: number, { callMs = CALL_MS } = {}) {
   }
   function connect(memoryMb = API_MEMORY_MB) {
     const seen = { throttled: Number.NEGATIVE_INFINITY };
-    const stores = { ...slow, table: limited.port(seen), throttledMs: () => seen.throttled };
+    const stores = {
+      ...slow,
+      table: limited.port(seen),
+      memoryMb,
+      throttledMs: () => seen.throttled,
+    };
     return withCpuTime({ clock, sleep }, stores, { callMs, memoryMb });
   }
   const instance = (stores = connect()) => open(stores).components;

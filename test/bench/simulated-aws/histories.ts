@@ -80,21 +80,32 @@ export function createHistory({ seed, bytes = 256, noise = 0.3, streams = ['s'] 
     await fleet.sleep(MINUTE_MS);
   }
 
+  /** Publishes 200 a second. An idempotency key on every 64th gives the index items of a key on each. */
+  async function publishUnflushed(count: number, autoExpress: true | 'all') {
+    const { components } = fleet.open({ table, objects, autoExpress });
+    await declare();
+    for (let at = 0; at < count; at++) {
+      const idempotency = { kind: 'messages', keys: [{ index: 0, key: `event/${at}` }] };
+      await publish(components, at % 64 === 0 ? { idempotency } : {});
+      if (at % 16 === 0) await fleet.sleep(80);
+    }
+    await fleet.sleep(3 * MINUTE_MS);
+  }
+
+  /** Also writes drafts. */
+  async function flush() {
+    await fleet.open({ table, objects }).store.maintenance.run(signal);
+  }
+
   return {
     fleet,
     matches,
     seal,
-    /** Publishes 200 a second, and flushes. An idempotency key on every 64th gives the index items of a key on each. */
+    publishUnflushed,
+    flush,
     async publishSingles(count: number, autoExpress: true | 'all') {
-      const { components, store } = fleet.open({ table, objects, autoExpress });
-      await declare();
-      for (let at = 0; at < count; at++) {
-        const idempotency = { kind: 'messages', keys: [{ index: 0, key: `event/${at}` }] };
-        await publish(components, at % 64 === 0 ? { idempotency } : {});
-        if (at % 16 === 0) await fleet.sleep(80);
-      }
-      await fleet.sleep(3 * MINUTE_MS);
-      await store.maintenance.run(signal);
+      await publishUnflushed(count, autoExpress);
+      await flush();
     },
     /** Publishes batches, and packs them into pieces of the size that single events give. */
     async publishPacked(count: number) {

@@ -1,7 +1,8 @@
-/** The process that replay-cpu-rows.ts measures: it packs or scans repeatedly, with a copy of the table in memory. */
+/** The process that function-process.ts starts: it maintains or scans, with a copy of the table in memory. */
 import { once } from 'node:events';
 import process from 'node:process';
 import { createAws } from '../../../lib/aws/sdk/create-aws.ts';
+import { loadKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { createSystemClock } from '../../../lib/process/system-clock.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
@@ -13,8 +14,12 @@ import { FILTERS, readHistory, requirePacked } from './histories.ts';
 const WARM_UP_MICROSECONDS = 10_000_000;
 const WARM_UP_PASSES_MAX = 10;
 
-const [{ work, filter, streams, endpoint, items, nowMs }] = await once(process, 'message');
-const clock = { ...createSystemClock(), nowMs: () => nowMs };
+/** More than the steps of the largest index. */
+const INDEX_RUNS = 12;
+
+const [task] = await once(process, 'message');
+const { work, filter, streams, memoryMb, endpoint, items } = task;
+const clock = { ...createSystemClock(), nowMs: () => task.nowMs };
 const { objects, close } = createAws({
   region: 'us-east-1',
   endpoint,
@@ -30,26 +35,40 @@ const { objects, close } = createAws({
 async function runPass(): Promise<number> {
   const { table, open } = createFleet(1);
   for (const item of items) await table.put({ item }, 'orphan');
-  const { store, components } = open({ table, objects, clock });
+  const { store, components } = open({ table, objects, clock, memoryMb });
   const before = process.cpuUsage();
   const scan = (stream: string) => readHistory(components, { stream, filter: FILTERS[filter] });
-  if (work === 'pack') await store.maintenance.run(new AbortController().signal);
-  else await Promise.all(streams.map(scan));
+  const maintain = () => store.maintenance.run(new AbortController().signal);
+  if (work === 'scan') await Promise.all(streams.map(scan));
+  else await maintain();
+  for (let run = 1; work === 'index' && run < INDEX_RUNS; run++) {
+    task.nowMs += 60_000;
+    await maintain();
+  }
   const { user, system } = process.cpuUsage(before);
   if (work === 'pack') requirePacked(table.items());
+  if (work === 'index')
+    for (const stream of streams) await requireIndexed(table, await components.log.tail(stream));
   return user + system;
+}
+
+async function requireIndexed(table, { streamId, next }): Promise<void> {
+  const { indexes } = await loadKeyIndexes(table, streamId);
+  // The last event is not packed.
+  if (indexes.at(-1)?.end !== next - 1) throw new Error('a stream was not indexed');
+}
+
+async function runWarm(usedBefore: number): Promise<number> {
+  let used = usedBefore;
+  for (let passes = 1; used < WARM_UP_MICROSECONDS && passes < WARM_UP_PASSES_MAX; passes++)
+    used += await runPass();
+  return await runPass();
 }
 
 // Creates the SDK's client, which belongs to a cold start.
 await objects.get('absent');
 const cold = await runPass();
 const { peakMib } = await memoryOf(process.pid);
-for (
-  let used = cold, passes = 1;
-  used < WARM_UP_MICROSECONDS && passes < WARM_UP_PASSES_MAX;
-  passes++
-)
-  used += await runPass();
-const warm = await runPass();
+const warm = task.warmsUp ? await runWarm(cold) : undefined;
 close();
 process.send({ cold, warm, peakMib }, () => process.disconnect());

@@ -17,6 +17,7 @@ import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { GENERATION_ROWS } from './generation-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
 import { KEY_INDEX_ROWS } from './key-index-rows.ts';
+import { MEMORY_ROWS } from './memory-rows.ts';
 import { MQTT_ROWS } from './mqtt-rows.ts';
 import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
 import { OVERLOAD_ROWS } from './overload-rows.ts';
@@ -124,6 +125,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...DEDUPLICATED_ROWS,
       ...GENERATION_ROWS,
       ...KEY_INDEX_ROWS,
+      ...MEMORY_ROWS,
       ...OVERLOAD_ROWS,
       ...REBUILD_ROWS,
       ...REPLAY_ROWS,

@@ -35,11 +35,11 @@ export interface HistoryShape {
 /** The shape that 0.5.0 gives single events. */
 export const OLD_PIECES = { pieceMessages: 4_096, blockBytes: MIB };
 
-/** Creates the stream `s` with `count` packed events, and one more in its active segment. */
-export async function writeHistory(fleet, shape: HistoryShape): Promise<void> {
+/** Creates the stream with `count` packed events, and one more in its active segment. */
+export async function writeHistory(fleet, shape: HistoryShape, stream = 's'): Promise<void> {
   const { table, setUp, clock } = fleet;
-  await declareStream(setUp, 's', {});
-  const tail = table.items().find(({ k }) => k.S === 'T=s');
+  await declareStream(setUp, stream, {});
+  const tail = table.items().find(({ k }) => k.S === `T=${stream}`);
   const { streamId } = decodeTail(tail);
   const timeMs = clock.nowMs();
   const chunks = distinctChunks(shape, timeMs);
@@ -56,8 +56,8 @@ export async function writeHistory(fleet, shape: HistoryShape): Promise<void> {
     await table.put({ item: { ...encodeSegment(streamId, span), ...packed } }, 'orphan');
   }
   await advanceStream(table, tail, { count, bytes: bytesThrough, timeMs });
-  await setUp.log.tail('s');
-  await publishMessages(setUp, { stream: 's', batch: encodeBatch([eventOf(0, shape)], true) });
+  await setUp.log.tail(stream);
+  await publishMessages(setUp, { stream, batch: encodeBatch([eventOf(0, shape)], true) });
 }
 
 function* rangesOf({ first, end }, length: number) {
