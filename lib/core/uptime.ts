@@ -3,7 +3,7 @@
  * downtime: stops, restores and forward steps of the clock. They all look alike: more time has passed since the record
  * was written than any process has been running.
  */
-import { CLOCK_SKEW_MS, isWaiting } from './clock-skew.ts';
+import { CLOCK_SKEW_MS, isAhead, isWaiting } from './clock-skew.ts';
 
 export type Downtime = readonly [endMs: number, lengthMs: number];
 
@@ -71,11 +71,10 @@ export function observeUptime(stored: UptimeRecord | undefined, observation: Obs
     const steadyMs = Math.abs(stepMs) > stopMsMin ? 0 : ranMs;
     downtimes = withDowntime(before(downtimes, now.nowMs - steadyMs), seenMs, skewMs);
   }
-  const steppedMs = stepMs > CLOCK_SKEW_MS ? seenMs : stored?.steppedMs;
   return {
     seenMs,
     downtimes,
-    steppedMs: isAfterStep(steppedMs, seenMs) ? steppedMs : undefined,
+    steppedMs: latestStepMs(stored?.steppedMs, stepMs, seenMs),
     skewMs,
     isStopped: wasDown && pauseMsMax === 0,
     foundMs: wasDown && stored ? missedMs : 0,
@@ -111,6 +110,18 @@ export function endOfDisuse(uptime: Uptime, sinceMs: number, periodMs: number): 
 /** Whether `max_age` must wait, because this process's clock may be wrongly ahead. */
 export function isAgeInDoubt({ skewMs, steppedMs }: Uptime, nowMs: number): boolean {
   return skewMs < 0 || isAfterStep(steppedMs, nowMs + skewMs);
+}
+
+/** The wait goes on after a step back, which may have undone only the last of several steps. */
+function latestStepMs(
+  storedMs: number | undefined,
+  stepMs: number,
+  seenMs: number,
+): number | undefined {
+  if (stepMs > CLOCK_SKEW_MS) return seenMs;
+  if (storedMs === undefined) return undefined;
+  const steppedMs = isAhead(storedMs, seenMs) ? Math.min(storedMs + stepMs, seenMs) : storedMs;
+  return isAfterStep(steppedMs, seenMs) ? steppedMs : undefined;
 }
 
 function isAfterStep(steppedMs: number | undefined, timeMs: number): boolean {

@@ -5,53 +5,25 @@
  */
 import type { DelayTarget } from '../../core/delayed/delayed-message.ts';
 import { RELEASED_MAX } from '../../core/delayed/release-plan.ts';
-import { type StreamId, streamId } from '../../core/log/ids.ts';
+import { streamId } from '../../core/log/ids.ts';
 import type { OrphanOptions } from '../../ports/timers.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { numberValue, textOf, textValue } from '../shared/attribute.ts';
+import { textOf, textValue } from '../shared/attribute.ts';
 import type { Item, Table } from '../shared/table.ts';
-import {
-  shardKey,
-  TIMER_SHARDS,
-  timerPartition,
-  timerShard,
-  tombstoneKey,
-} from '../shared/table-key.ts';
+import { shardKey, TIMER_SHARDS, timerPartition, tombstoneKey } from '../shared/table-key.ts';
 import { getAll } from '../shared/table-reads.ts';
 import { awaitTracked } from '../shared/transaction-visibility.ts';
 import { bulkStateKey, loadBulk, pendingTimers, pointedBulk } from './bulk-item.ts';
 import { executePlan } from './execute-plan.ts';
 import { BEYOND_IDS, FIRST_ID, liveTargets } from './list-delayed.ts';
 import { withinOnePlan } from './release-delayed.ts';
-import { decodeShard, newShard, planUpdate, type ShardState } from './shard-item.ts';
+import { decodeShard, planUpdate, type ShardState } from './shard-item.ts';
 import { decodeTarget, decodeTimer, type StoredTimer } from './timer-item.ts';
 
 /** Per shard and run. Each reads up to 1,000 items or 1 MB. */
 const STEPS_MAX = 25;
 /** Steps that drop nothing. Bounds the cost of frequent deletions beside a large backlog of live messages. */
 const IDLE_STEPS_MAX = 5;
-
-/** Call for each sweep of a tombstone. */
-export async function requestOrphanScan(table: Table, target: StreamId): Promise<void> {
-  const shard = timerShard(target);
-  const { items } = await table.query({
-    k: timerPartition(shard),
-    from: FIRST_ID,
-    to: BEYOND_IDS,
-    limit: 1,
-  });
-  if (items.length === 0) return;
-  await table.put(newShard(shard, false), 'versioned');
-  await table.update(
-    {
-      key: shardKey(shard),
-      update: 'SET #r = :one',
-      condition: 'attribute_exists(#k)',
-      values: { ':one': numberValue(1) },
-    },
-    'hint',
-  );
-}
 
 /** Bounds how long a scan waits that another process asked for and then left. */
 const IDLE_LOOK_MS = 3_600_000;

@@ -155,7 +155,7 @@ async function deleteUnchanged(
   const { streamId } = tail;
   const result = await deleteWithTombstone(
     underGeneration(context, tailKey(name)),
-    tombstoneKey(streamId),
+    { ...tombstoneKey(streamId), isUndelayed: true },
     [
       {
         kind: 'delete',

@@ -10,7 +10,7 @@ import { type Ulid, ulidTimeMs } from '../../format/ulid.ts';
 import type { Maintenance, WorkReport } from '../../ports/maintenance.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { applyChangedLimit, evictConsumers } from '../consumers/evict-consumers.ts';
-import { requestOrphanScan } from '../delayed/drop-orphans.ts';
+import { requestOrphanScan } from '../delayed/request-orphan-scan.ts';
 import { EXPIRIES_PER_BATCH, ExpiryBatch } from '../expiry/expire-streams.ts';
 import { scheduleExpiry } from '../expiry/record-activity.ts';
 import { flushExpress } from '../express/flush-express.ts';
@@ -230,7 +230,10 @@ class DueRun {
         streamId: tombstone.streamId,
         dueMs: tombstone.dueMs,
         perform: async () => {
-          if (await this.#context.layout.writable(LAYOUT_OF.orphanScans))
+          if (
+            !tombstone.isUndelayed &&
+            (await this.#context.layout.writable(LAYOUT_OF.orphanScans))
+          )
             await requestOrphanScan(table, tombstone.streamId);
           await sweepTombstone(this.#context, tombstone);
         },

@@ -53,6 +53,8 @@ export interface Tombstone {
   readonly dueMs: number;
   /** The number of sweeps that have begun. */
   readonly sweeps: number;
+  /** Its expiry has found that no delayed message is addressed to the stream. */
+  readonly isUndelayed?: true;
 }
 
 export function decodeTombstone(item: Item): Tombstone {
@@ -62,6 +64,7 @@ export function decodeTombstone(item: Item): Tombstone {
     deletedMs,
     dueMs: item['n'] === undefined ? deletedMs : numberOf(item, 'n'),
     sweeps: item['w'] === undefined ? 0 : numberOf(item, 'w'),
+    ...(item['u'] && { isUndelayed: true }),
   };
 }
 

@@ -92,10 +92,15 @@ export async function deleteStream(
 /** The tombstone tracks the deletions, so that a sweep starts only after readers have stopped finding the resource. */
 export async function deleteWithTombstone(
   context: TableContext,
-  { k, s }: ItemKey,
+  { k, s, isUndelayed }: ItemKey & { readonly isUndelayed?: true },
   deletions: readonly TransactionStep[],
 ): Promise<TransactionResult> {
-  const tombstone = { k: textValue(k), s: textValue(s), d: numberValue(context.clock.nowMs()) };
+  const tombstone = {
+    k: textValue(k),
+    s: textValue(s),
+    d: numberValue(context.clock.nowMs()),
+    ...(isUndelayed && { u: numberValue(1) }),
+  };
   return await transactWithNewAnchor(context, tombstone, deletions);
 }
 

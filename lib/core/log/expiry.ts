@@ -71,7 +71,7 @@ export function advanceCountdown(
   { state, afterMs, nowMs, uptime, isOnTable }: ExpiryCheck,
 ): { readonly countdown: Countdown; readonly isOver: boolean } {
   const waitFrom = (sinceMs: number, more?: Partial<Countdown>) => {
-    const checkMs = nextCheckMs(endOfDisuse(uptime, sinceMs, afterMs), afterMs);
+    const checkMs = nextCheckMs(sinceMs + afterMs, afterMs);
     const seen = { next: state.next, revision: state.revision, restoredMs: restoredMsOf(state) };
     const countdown = { ...seen, ...more, sinceMs, checkMs };
     return { countdown, isOver: false };
@@ -84,12 +84,14 @@ export function advanceCountdown(
       return { countdown: { ...stored, checkMs: stored.sinceMs }, isOver: false };
     return waitFrom(startMs);
   }
+  if (nowMs < stored.sinceMs + afterMs) return waitFrom(stored.sinceMs, stored);
   const endMs = endOfDisuse(uptime, stored.sinceMs, afterMs);
   const lateMs = nowMs + Math.min(uptime.skewMs, 0) - (isOnTable ? stored.checkMs : endMs);
   const isLate = lateMs > LATE_MS_MIN + afterMs / STEPS_MIN;
   if (isLate && !stored.isRepeated && !stored.obstacle)
     return waitFrom(startMs, { isRepeated: true });
-  if (nowMs < endMs) return waitFrom(stored.sinceMs, stored);
+  if (nowMs < endMs)
+    return { countdown: { ...stored, checkMs: nextCheckMs(endMs, afterMs) }, isOver: false };
   return { countdown: stored, isOver: true };
 }
 

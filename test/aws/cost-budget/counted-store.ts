@@ -62,6 +62,7 @@ function openOn({ chance, ...parts }: Parts): CountedStore {
     random: withChance(chance),
     meter: createPrometheusMeter(),
     telemetry: {
+      warn() {},
       // In production this is only logged. Here it fails the test.
       error(event, details) {
         throw new Error(event, { cause: details['error'] });

@@ -13,6 +13,7 @@ test('T18: messages are readable from the table, through a read plan, and after 
   const { table, objects } = resources.connect();
   const clock = createManualClock(Date.now());
   const telemetry = {
+    warn() {},
     error(_, { error }) {
       throw error;
     },

@@ -169,7 +169,10 @@ test('T14: other maintainers finish interrupted work, and the audit passes', asy
     clock: createSystemClock(),
     random: createSystemRandom(),
     meter: createPrometheusMeter(),
-    telemetry: { error: () => {} },
+    telemetry: {
+      warn() {},
+      error: () => {},
+    },
   });
   const findings: AuditFinding[] = [];
   const watcher = {

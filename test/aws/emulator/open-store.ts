@@ -24,6 +24,7 @@ export function openStore({ clock = createManualClock(START_MS), ...parts }: Sto
 }
 
 const telemetry = {
+  warn() {},
   error(event: string, { error: cause }: { readonly error?: unknown }) {
     throw new Error(event, { cause });
   },

@@ -231,7 +231,10 @@ test('T14: collection never deletes above its horizon, whatever range it lists',
     clock,
     random: createSystemRandom(),
     meter: createPrometheusMeter(),
-    telemetry: { error: () => {} },
+    telemetry: {
+      warn() {},
+      error: () => {},
+    },
   });
   const stream = await context.streams.load(STREAM);
   if (stream === undefined) throw new Error('no stream');

@@ -45,6 +45,7 @@ async function main(): Promise<void> {
     random: createSystemRandom(),
     meter: createPrometheusMeter(),
     telemetry: {
+      warn() {},
       error(event, details) {
         throw new Error(event, { cause: details });
       },

@@ -65,6 +65,7 @@ export async function startSimulated({ seed, lingerMs }: SimulatedOptions): Prom
 function openStore(stores: SlowStores) {
   const [clock, random] = [createSystemClock(), createSystemRandom()];
   const telemetry = {
+    warn() {},
     error(event: string, details: { readonly error?: unknown }) {
       throw new Error(event, { cause: details.error });
     },

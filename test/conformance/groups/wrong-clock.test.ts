@@ -134,6 +134,53 @@ describe.each(STORES)('%s', (store) => {
     }
   });
 
+  async function agingStream(api) {
+    await ok(api, 'PUT /v1/streams/s', { max_age: '1h', segment_max_bytes: 1 });
+    const publish = () => ok(api, 'POST /v1/streams/s/messages', { messages: [{ text: 'm' }] });
+    await publish();
+    await publish();
+    await api.maintain();
+    return { publish, describe: () => ok(api, 'GET /v1/streams/s') };
+  }
+
+  test('CL9: after a forward step, a description says that max_age waits, and a change applies it', async () => {
+    const api = start({ store });
+    const stream = await agingStream(api);
+    step(api, 2 * HOUR_MS);
+    await stream.publish();
+    await api.maintain();
+    const { first, retention } = await stream.describe();
+    expect([first, retention.why]).toEqual([0, expect.stringContaining('waits because the clock')]);
+
+    await ok(api, 'PATCH /v1/streams/s', { max_age: '90m' });
+    expect((await stream.describe()).first).toBe(2);
+  });
+
+  test('CL9: a timestamp that a wrong clock has left in a stream ages no message', async () => {
+    const api = start({ store });
+    const stream = await agingStream(api);
+    step(api, 100 * HOUR_MS);
+    await stream.publish();
+    step(api, -100 * HOUR_MS);
+    await api.maintain();
+    await api.clock.advance(HOUR_MS / 2);
+    await stream.publish();
+    expect((await stream.describe()).first).toBe(0);
+  });
+
+  test('CL8: the check of a queue that downtime has kept waits for its new end', async () => {
+    const api = start({ store });
+    await api.maintain();
+    await newQueue(api, 'q', { expires: '1h' });
+    step(api, 5 * HOUR_MS);
+    await api.maintain();
+    for (const _ of ['follow-up', 'idle']) await elapse(api, HOUR_MS / 6);
+    const [{ dueMs }] = await api.components.groups.dueLeases(Number.MAX_SAFE_INTEGER, 1);
+    expect(dueMs).toBeGreaterThanOrEqual(START_MS + 6 * HOUR_MS);
+    await elapse(api, HOUR_MS * 0.7);
+    expect((await ok(api, 'GET /v1/queues')).items).toEqual([]);
+  });
+
   test('CL6: after a lasting step back, an empty queue lives while it is used, and then expires', async () => {
     const api = start({ store });
     const queue = await newQueue(api, 'q', { expires: '1h' });

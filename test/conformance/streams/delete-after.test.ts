@@ -1,4 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { EXCHANGES, timerPartition, timerShard } from '../../../lib/aws/shared/table-key.ts';
+import { runSchedules } from '../../../lib/services/schedules/run-schedules.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { interceptTable } from '../../simulation/scenarios/intercept.ts';
@@ -277,6 +279,52 @@ test('T21: on AWS, an idle stream costs no request until it is due', async () =>
   expect(requests.length).toBeGreaterThan(0);
   expect(requests.filter((text) => text.includes(stream_id))).toEqual([]);
 });
+
+test('T22: on AWS, a stream that never had a binding or a delay reads none of the others', async () => {
+  const found = [];
+  const table = interceptTable(createMemoryTable(), async ({ method }, send) => {
+    const result = await send();
+    if (method === 'query') found.push(...result.items.map(({ k }) => k.S));
+    return result;
+  });
+  const aws = { table, objects: createMemoryObjects() };
+  const { api, call, afterHours } = await openWith({ store: 'aws', aws });
+  await call('PUT /v1/exchanges/e', { type: 'fanout' });
+  // Enough streams for every shard of delayed messages.
+  for (let index = 0; index < 100; index++) {
+    const messages = [{ text: 'reminder', delay_ms: 100 * DAY }];
+    await call(`POST /v1/streams/other${index}/messages?create=true`, { messages });
+  }
+  const { stream_id } = await call(`GET ${S}`);
+  const searched = () =>
+    found.filter((k) => [EXCHANGES, timerPartition(timerShard(stream_id))].includes(k));
+  await api.maintain();
+  found.length = 0;
+
+  expect(await afterHours(28)).toBe('deleted');
+  expect(searched()).toEqual([]);
+});
+
+test.each(['embedded', 'aws'])(
+  'T22: %s: it waits for a delay from before the setting',
+  async (store) => {
+    const { call, afterHours } = await openWith({ store }, {});
+    await call(`POST ${S}/messages`, { messages: [{ text: 'a', delay_ms: 100 * DAY }] });
+    await call(`PATCH ${S}`, { delete_after: '1D' });
+    expect(await afterHours(28)).toBe('delayed_messages');
+  },
+);
+
+test.each(['embedded', 'aws'])(
+  'T22: %s: it waits for an occurrence that is not released yet',
+  async (store) => {
+    const { api, call, afterHours } = await openWith({ store });
+    await call('PUT /v1/schedules/x', { every: '1h', stream: 's', message: { text: 'a' } });
+    await afterHours(2);
+    await runSchedules(api.components, api.clock.nowMs());
+    expect(await afterHours(26)).toBe('delayed_messages');
+  },
+);
 
 test('T23: an import and its dry run warn of the existing streams that a policy will delete', async () => {
   const { call } = await openWith({}, {});

@@ -47,8 +47,8 @@ export const EXPIRY_MUTATIONS: readonly Mutation[] = [
   }),
   mutation('expiry-trusts-timestamp', 'counts from the timestamp of the last message', {
     file: CORE,
-    find: 'endOfDisuse(uptime, stored.sinceMs, afterMs)',
-    replace: 'endOfDisuse(uptime, state.timeMs, afterMs)',
+    find: 'const startMs = Math.max(nowMs, state.timeMs, nowMs + uptime.skewMs)',
+    replace: 'const startMs = state.timeMs',
   }),
   mutation('expiry-loses-task', 'does not schedule the end of a countdown', {
     file: EXPIRE,

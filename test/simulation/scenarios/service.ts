@@ -71,6 +71,7 @@ export const telemetry: Telemetry = {
       `${event}: ${error instanceof Error ? error.stack : error}`,
     );
   },
+  warn() {},
 };
 
 /** Lets the scenario judge a logged error like a thrown one. */

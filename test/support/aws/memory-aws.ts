@@ -63,7 +63,10 @@ function openOn(
     clock: parts.clock,
     random: createSystemRandom(),
     meter,
-    telemetry: { error: (event) => void told.push(event) },
+    telemetry: {
+      warn() {},
+      error: (event) => void told.push(event),
+    },
   });
   return {
     ...store,

@@ -43,7 +43,10 @@ function openLate() {
       clock: { ...clock, nowMs: () => clock.nowMs() - LATE_MS },
       random: createSystemRandom(),
       meter: createPrometheusMeter(),
-      telemetry: { error: (event, { error }) => expect.fail(`${event}: ${error}`) },
+      telemetry: {
+        warn() {},
+        error: (event, { error }) => expect.fail(`${event}: ${error}`),
+      },
     },
   );
   onTestFinished(() => store.close());
