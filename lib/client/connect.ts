@@ -12,12 +12,13 @@ import {
   type ConsumerTools,
 } from './consumer.ts';
 import { DelayedMessages } from './delayed.ts';
-import { endpointOf } from './endpoint.ts';
+import { type Endpoint, endpointOf } from './endpoint.ts';
 import { Exchange, type ExchangeInfo } from './exchange.ts';
 import { type FollowOptions, type FollowTools, followMessages } from './follow.ts';
 import { Group, type GroupOptions } from './group.ts';
 import type { Message } from './message.ts';
 import { readingNewest } from './newest.ts';
+import { isPlainNode } from './node-transport.ts';
 import { normalize, requireObject, type Warn, warnOnConsole } from './options.ts';
 import { loadPage, type Page } from './page.ts';
 import { Definitions, Policy, type PolicyEntry } from './policies.ts';
@@ -101,6 +102,8 @@ export interface ConnectOptions {
   readonly headers?: ClientHeaders | (() => ClientHeaders | Promise<ClientHeaders>);
   /** For a deployment behind AWS IAM, `signedFetch()` from `varve/client/aws`. */
   readonly fetch?: typeof fetch;
+  /** `'node'` sends through `node:http` and `node:https`, which takes less CPU time than `fetch`, above all in a function. Default: `'fetch'`. */
+  readonly transport?: 'fetch' | 'node' | undefined;
   /** How `work`, `claims`, `consume` and `follow` wait for messages. */
   readonly polling?: PollingOptions;
   readonly retry?: Partial<RetryPolicy>;
@@ -324,7 +327,7 @@ function createTools(
   const combiner = new PublishCombiner({
     transport,
     timer,
-    isAllowed: () => isPlainFetch(options.fetch),
+    isAllowed: () => mayShareRequests(options, endpoint),
     ...(typeof headers === 'function' && {
       headersOf: async (signal) => ({
         ...(await within({ timer, ms, signal, fault: 'timed out' }, Promise.resolve(headers()))),
@@ -360,6 +363,14 @@ function createTools(
     warn,
     signal: NEVER_ABORTED,
   };
+}
+
+function mayShareRequests(
+  { transport, fetch: given }: ConnectOptions,
+  endpoint: () => Endpoint,
+): boolean {
+  if (transport !== 'node') return isPlainFetch(given);
+  return (given === undefined || 'signsFor' in given) && isPlainNode(endpoint().url);
 }
 
 /** JavaScript callers have no type check, and often pass a name in place of the options. */

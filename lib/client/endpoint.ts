@@ -1,8 +1,10 @@
 /** Decides where the client's requests go, and which credentials they carry (SPEC LR12). */
 
 import { invalid } from './client-error.ts';
+import { headerFields } from './header-fields.ts';
 import { isAwsEndpoint } from './hosts.ts';
 import { signedFetch } from './lambda.ts';
+import { nodeTransport } from './node-transport.ts';
 import { type Warn, warnOnConsole } from './options.ts';
 import { loginOf, type TokenSource, withLogin, withToken } from './token.ts';
 
@@ -18,6 +20,7 @@ interface EndpointOptions {
   readonly username?: string | undefined;
   readonly password?: string | undefined;
   readonly fetch?: typeof fetch;
+  readonly transport?: 'fetch' | 'node' | undefined;
   readonly onWarning?: Warn;
 }
 
@@ -31,7 +34,7 @@ export function endpointOf(options: EndpointOptions): () => Endpoint {
   const { url, token, username } = options;
   if (token !== undefined && username !== undefined)
     throw invalid('username', 'token and username both set the Authorization header; use one');
-  const send: typeof fetch = (input, init) => (options.fetch ?? fetch)(input, init);
+  const send = senderOf(options);
   const sendWithToken = token === undefined ? undefined : withToken(send, token);
   const locate = (address: URL, anonymous: typeof fetch): Endpoint => {
     const login = loginOf(address, options);
@@ -54,6 +57,28 @@ export function endpointOf(options: EndpointOptions): () => Endpoint {
     endpoint = locate(address, maySign ? signingIfPossible(send) : send);
     return endpoint;
   };
+}
+
+function senderOf(options: EndpointOptions): typeof fetch {
+  const { transport = 'fetch' } = options;
+  if (transport === 'fetch') return (input, init) => (options.fetch ?? fetch)(input, init);
+  if (transport !== 'node')
+    throw invalid(
+      'transport',
+      `transport must be 'fetch' or 'node', not ${JSON.stringify(transport)}`,
+    );
+  const send = nodeTransport();
+  return options.fetch ? signThrough(options.fetch, send) : send;
+}
+
+/** Signs like the result of `signedFetch`, but sends with `send`. */
+function signThrough(signed: typeof fetch, send: typeof fetch): typeof fetch {
+  if ('signThrough' in signed && typeof signed.signThrough === 'function')
+    return signed.signThrough(send);
+  throw invalid(
+    'fetch',
+    "transport 'node' would not call this fetch; leave out one of the two options. Only signedFetch() without a fetch of its own works with it",
+  );
 }
 
 /** Deno throws without the permission, which a client that sends no request does not need. */
@@ -97,10 +122,10 @@ function isUrl(url: string): boolean {
 }
 
 function signingIfPossible(send: typeof fetch): typeof fetch {
-  const signed = signedFetch();
+  const signed = signThrough(signedFetch(), send);
   return (input, init) => {
     const hasKeys = variable('AWS_ACCESS_KEY_ID') && variable('AWS_SECRET_ACCESS_KEY');
-    const isAuthorized = new Headers(init?.headers).has('authorization');
+    const isAuthorized = 'authorization' in headerFields(init?.headers);
     return (hasKeys && !isAuthorized ? signed : send)(input, init);
   };
 }

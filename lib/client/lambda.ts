@@ -1,8 +1,9 @@
 /**
  * Entry point for functions that call a deployment behind AWS IAM: `connect({ url, fetch: signedFetch() })`. It signs
- * with Web Crypto and the credentials in the environment, so a bundle needs no AWS SDK.
+ * with the credentials in the environment, so a bundle needs no AWS SDK.
  */
 import { ClientError } from './client-error.ts';
+import { headerFields } from './header-fields.ts';
 import { isLoopback, REGION } from './hosts.ts';
 
 export interface Credentials {
@@ -78,51 +79,76 @@ export function signedFetch(options: SigningOptions = {}, defaults = ENVIRONMENT
     hasSigned = true;
     return headers;
   };
-  const signed: typeof fetch = async (input, init) => {
-    const request = new Request(input, init);
-    const url = new URL(request.url);
-    // Verifiers disagree on whether "+" is a space; "%20" is unambiguous.
-    url.search = url.search.replaceAll('+', '%20');
-    const body = request.body && new Uint8Array(await request.arrayBuffer());
-    const headers = await sign({ request, url, body }).catch((error: unknown) => {
-      // A server on this machine needs no signature, so code for Lambda also runs in development.
-      if (!isLoopback(url.hostname) || options.credentials || hasSigned) throw error;
-      return Object.fromEntries(request.headers);
-    });
-    return await (options.fetch ?? fetch)(url.href, {
-      // A copied Request stops forwarding aborts once it is garbage collected.
-      ...(input instanceof Request && { signal: input.signal }),
-      // The signature is valid for one URL, and a redirect would pass on the session token.
-      redirect: 'manual',
-      ...init,
-      method: request.method,
-      headers,
-      body,
-    });
-  };
-  // A provider can return other credentials for each caller, so publishes must not share a request.
-  if (typeof options.credentials === 'function') return signed;
-  return Object.assign(signed, { signsFor: options.fetch });
+  const signThrough =
+    (send: typeof fetch | undefined): typeof fetch =>
+    async (input, init) => {
+      const outgoing = await outgoingOf(input, init);
+      const { url, method, body } = outgoing;
+      // Verifiers disagree on whether "+" is a space; "%20" is unambiguous.
+      url.search = url.search.replaceAll('+', '%20');
+      const headers = await sign(outgoing).catch((error: unknown) => {
+        // A server on this machine needs no signature, so code for Lambda also runs in development.
+        if (!isLoopback(url.hostname) || options.credentials || hasSigned) throw error;
+        return outgoing.headers;
+      });
+      return await (send ?? options.fetch ?? fetch)(url.href, {
+        // A copied Request stops forwarding aborts once it is garbage collected.
+        ...(typeof input === 'object' && 'signal' in input && { signal: input.signal }),
+        // The signature is valid for one URL, and a redirect would pass on the session token.
+        redirect: 'manual',
+        ...init,
+        method,
+        headers,
+        body,
+      });
+    };
+  return Object.assign(signThrough(undefined), {
+    // Lets `connect` sign the requests of another transport.
+    ...(options.fetch === undefined && { signThrough }),
+    // A provider can return other credentials for each caller, so publishes must not share a request.
+    ...(typeof options.credentials !== 'function' && { signsFor: options.fetch }),
+  });
 }
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
 interface Outgoing {
-  readonly request: Request;
   readonly url: URL;
+  readonly method: string;
+  readonly headers: Record<string, string>;
   readonly body: Bytes | null;
+}
+
+/** The client's own requests need no `Request`, which is costly to load and to build. */
+async function outgoingOf(...[input, init]: Parameters<typeof fetch>): Promise<Outgoing> {
+  const { method = 'GET', body = null } = init ?? {};
+  const isPlain = typeof input === 'string' && URL.canParse(input) && /^[A-Z]+$/.test(method);
+  if (isPlain && (body === null || body instanceof Uint8Array))
+    return {
+      url: new URL(input),
+      method,
+      headers: headerFields(init?.headers),
+      body: body && new Uint8Array(body),
+    };
+  const request = new Request(input, init);
+  return {
+    url: new URL(request.url),
+    method: request.method,
+    headers: Object.fromEntries(request.headers),
+    body: request.body && new Uint8Array(await request.arrayBuffer()),
+  };
 }
 
 /** Only `host` and `x-amz-*` are signed, because proxies may rewrite other headers. */
 async function signHeaders(
-  { request, url, body }: Outgoing,
+  { url, method, headers: given, body }: Outgoing,
   { region, service, credentials }: { region: string; service: string; credentials: Credentials },
 ): Promise<Record<string, string>> {
   // biome-ignore lint/style/noRestrictedGlobals: a signature includes the time of day.
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
   const bodyHash = await sha256(body ?? new Uint8Array());
   const headers = {
-    ...Object.fromEntries(request.headers),
+    ...given,
     'x-amz-content-sha256': bodyHash,
     'x-amz-date': time,
     ...(credentials.sessionToken && { 'x-amz-security-token': credentials.sessionToken }),
@@ -132,7 +158,7 @@ async function signHeaders(
     .sort(([one], [other]) => (one < other ? -1 : 1));
   const names = signed.map(([name]) => name).join(';');
   const canonical = [
-    request.method,
+    method,
     // The path is encoded a second time.
     url.pathname.split(/\/+/).map(encode).join('/'),
     canonicalQuery(url.searchParams),
@@ -144,8 +170,7 @@ async function signHeaders(
 
   const scope = [time.slice(0, 8), region, service, 'aws4_request'];
   const text = [ALGORITHM, time, scope.join('/'), await sha256(utf8(canonical))].join('\n');
-  let signature = utf8(`AWS4${credentials.secretAccessKey}`);
-  for (const part of [...scope, text]) signature = await hmac(signature, part);
+  const signature = await hmac(await signingKey(credentials.secretAccessKey, scope), text);
   const credential = [credentials.accessKeyId, ...scope].join('/');
   return {
     ...headers,
@@ -154,6 +179,18 @@ async function signHeaders(
 }
 
 const ALGORITHM = 'AWS4-HMAC-SHA256';
+
+let latestKey: { readonly name: string; readonly key: Bytes } | undefined;
+
+/** It changes only with the day, the region, the service and the secret. */
+async function signingKey(secret: string, scope: readonly string[]): Promise<Bytes> {
+  const name = JSON.stringify([secret, scope]);
+  if (latestKey?.name === name) return latestKey.key;
+  let key = utf8(`AWS4${secret}`);
+  for (const part of scope) key = await hmac(key, part);
+  latestKey = { name, key };
+  return key;
+}
 
 /** Sorted by name and then by value. The space sorts before every encoded character. */
 function canonicalQuery(parameters: URLSearchParams): string {
@@ -173,11 +210,18 @@ const utf8 = (text: string): Bytes => new TextEncoder().encode(text);
 const hex = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 
+/** Several times cheaper than Web Crypto, which Node runs on other threads. A bundler sees no import. */
+const nodeCrypto = () => globalThis.process?.getBuiltinModule?.('node:crypto');
+
 async function sha256(bytes: Bytes): Promise<string> {
+  const node = nodeCrypto();
+  if (node) return node.createHash('sha256').update(bytes).digest('hex');
   return hex(new Uint8Array(await globalThis.crypto.subtle.digest('SHA-256', bytes)));
 }
 
 async function hmac(secret: Bytes, text: string): Promise<Bytes> {
+  const node = nodeCrypto();
+  if (node) return new Uint8Array(node.createHmac('sha256', secret).update(text).digest());
   const { subtle } = globalThis.crypto;
   const algorithm = { name: 'HMAC', hash: 'SHA-256' };
   const key = await subtle.importKey('raw', secret, algorithm, false, ['sign']);

@@ -155,7 +155,7 @@ const BATCH = 'publisher firstId=publishing_id epoch copied skipThrough idempote
 export const normalize = {
   connect: accepting(
     'connect',
-    'url token username password headers fetch polling retry onRetry onWarning timeoutMs timer random',
+    'url token username password headers fetch transport polling retry onRetry onWarning timeoutMs timer random',
   ),
   retry: accepting('retry', 'attempts firstMs maxMs'),
   polling: accepting('polling', 'mode maxIntervalMs'),

@@ -1,11 +1,12 @@
 /** Adds a password or a bearer token to each request, and refreshes a token when the server rejects it. */
 import { ClientError, invalid } from './client-error.ts';
+import { headerFields } from './header-fields.ts';
 
 export type TokenSource = string | (() => string | Promise<string>);
 
 export function withToken(send: typeof fetch, source: TokenSource): typeof fetch {
   const sendWith = (authorization: string, ...[input, init]: Parameters<typeof fetch>) => {
-    const headers = { ...Object.fromEntries(new Headers(init?.headers)), authorization };
+    const headers = { ...headerFields(init?.headers), authorization };
     return send(input, { ...init, headers });
   };
   if (typeof source !== 'function') return sendWith.bind(undefined, bearer(source));
@@ -60,7 +61,7 @@ export function withLogin(send: typeof fetch, login: Login): typeof fetch {
   return (input, init) =>
     send(input, {
       ...init,
-      headers: { authorization, ...Object.fromEntries(new Headers(init?.headers)) },
+      headers: { authorization, ...headerFields(init?.headers) },
     });
 }
 

@@ -80,7 +80,6 @@ describe('determinism', () => {
   );
 
   test.each([
-    ['Date.now', /\bDate\.now\b.*/g, 'a time in ms as an argument, or the clock port'],
     ['timers', /\bsetInterval\b.*/g, 'the timers port'],
     ['crypto', /\bcrypto\.(?:random|getRandom)\w*.*/g, 'the random port'],
     ['random names', /\brandom(?:UUID|Bytes|Int|FillSync)\b.*/g, 'the random port'],
@@ -90,6 +89,7 @@ describe('determinism', () => {
 
   // A client has no server behind it that could hand it a clock: one file of it waits, one draws lots.
   test.each([
+    ['Date.now', /\bDate\.now\b.*/g, 'lib/client/node-transport.ts'],
     ['setTimeout', /\bsetTimeout\b.*/g, 'lib/client/timer.ts'],
     ['setImmediate', /\bsetImmediate\b.*/g, 'lib/client/timer.ts'],
     ['performance', /\bperformance\.now\b.*/g, 'lib/client/timer.ts'],

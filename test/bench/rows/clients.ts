@@ -31,6 +31,9 @@ export async function* measureClients({ folder, under, baseline }, { quick, peer
   await mkdir(data);
   const products = {
     varve: started.use(await startVarve({ data: `${data}/varve`, under })),
+    'varve, node transport': started.use(
+      await startVarve({ data: `${data}/node`, under }, { transport: 'node' }),
+    ),
     ...(baseline && {
       [BASELINE]: started.use(
         await startVarve({ data: `${data}/baseline`, under, entry: baseline }),
@@ -107,12 +110,12 @@ function backlog(queue, job) {
   };
 }
 
-async function startVarve(place) {
+async function startVarve(place, options = {}) {
   const server = await startServerProcess(place);
   const library = place.entry
     ? await import(`${dirname(place.entry)}/client/connect.ts`)
     : { connect };
-  const varve = library.connect({ url: `http://127.0.0.1:${server.port}` });
+  const varve = library.connect({ url: `http://127.0.0.1:${server.port}`, ...options });
   return {
     pid: server.pid,
     async queue(name) {

@@ -3,10 +3,13 @@ import { type Client, type ConnectOptions, connect } from '../../../lib/client/c
 import type { Message } from '../../../lib/client/message.ts';
 import type { Api } from '../api.ts';
 import { createPromptTimer } from './client-timers.ts';
+import { IS_NODE_TRANSPORT, startBridge } from './socket-bridge.ts';
+
+const bridge = IS_NODE_TRANSPORT ? await startBridge() : undefined;
 
 /** The client retries immediately instead of sleeping. */
 export function clientOf(api: Api, options: Partial<ConnectOptions> = {}): Client {
-  return connect({
+  const all = {
     url: 'http://127.0.0.1:4600',
     fetch: fetchOf(api),
     timer: createPromptTimer(),
@@ -15,7 +18,8 @@ export function clientOf(api: Api, options: Partial<ConnectOptions> = {}): Clien
     // With this timer, short polling of a function would be a busy loop.
     polling: { mode: 'long' },
     ...options,
-  });
+  };
+  return connect(bridge ? bridge.optionsFor(all) : all);
 }
 
 /** Supports only the client's way of calling `fetch`: a string URL and a byte body. */
