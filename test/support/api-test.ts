@@ -5,6 +5,7 @@
 import process from 'node:process';
 import { test as base, beforeEach, expect } from 'vitest';
 import { type ApiOptions, createApi } from './api.ts';
+import { IS_NODE_TRANSPORT } from './client/socket-bridge.ts';
 import { frontLimit } from './lambda/front-limits.ts';
 import { signingOf } from './lambda/signed-headers.ts';
 import { createUrlApi } from './url-api.ts';
@@ -58,7 +59,7 @@ export function inProcess(need: Need) {
   return base
     .extend('apiOptions', NO_OPTIONS)
     .extend('isHere', { auto: true }, ({ skip }) => {
-      if (url !== undefined) skip(`in process only: it needs ${need}`);
+      if (url !== undefined || IS_NODE_TRANSPORT) skip(`in process only: it needs ${need}`);
       return true;
     })
     .extend('api', ({ apiOptions }, { onCleanup }) => {
