@@ -11,11 +11,11 @@ import type { Telemetry } from '../ports/telemetry.ts';
 import type { UptimeStore } from '../ports/uptime.ts';
 import type { ChunkReader } from './read/chunk-reader.ts';
 import type { KeyIndexReader } from './read/key-index-reader.ts';
+import type { ListedCache } from './read/listed-cache.ts';
 import type { ReadAhead } from './read/read-ahead.ts';
 import type { RefCache } from './read/ref-cache.ts';
 import type { PackingTurns } from './segments/packing-turns.ts';
 import type { SegmentCache } from './segments/segment-cache.ts';
-import type { PlacedPiece } from './segments/segment-item.ts';
 import type { SegmentReader } from './segments/segment-reader.ts';
 import type { Objects } from './shared/objects.ts';
 import type { Table } from './shared/table.ts';
@@ -54,13 +54,11 @@ export interface AwsContext {
   readonly chunks: ChunkReader;
   readonly segments: SegmentReader;
   readonly packed: SegmentCache;
-  /** By stream id, with the elapsed time at which each was read. */
-  readonly draftLists: LRUCache<string, { drafts: readonly PlacedPiece[]; atMs: number }>;
+  readonly draftLists: ListedCache;
   /** When a read of this process last asked for a draft, by stream id. */
   readonly draftRequests: LRUCache<string, number>;
   readonly keyIndexes: KeyIndexReader;
-  /** By stream id, with the elapsed time at which each was read. */
-  readonly keyIndexLists: LRUCache<string, { indexes: readonly PlacedPiece[]; atMs: number }>;
+  readonly keyIndexLists: ListedCache;
   /** The elapsed time at which a read of this process last asked for a key index, by stream id. */
   readonly keyIndexRequests: LRUCache<string, number>;
   readonly readAhead: ReadAhead;

@@ -14,8 +14,11 @@ import { scheduleSegments } from './maintenance/due-work.ts';
 import { TableUptime } from './maintenance/uptime-item.ts';
 import { ChunkReader } from './read/chunk-reader.ts';
 import { KeyIndexReader } from './read/key-index-reader.ts';
+import { ListedCache } from './read/listed-cache.ts';
 import { ReadAhead } from './read/read-ahead.ts';
 import { RefCache } from './read/ref-cache.ts';
+import { loadDrafts } from './segments/draft-list.ts';
+import { loadKeyIndexes } from './segments/key-index-list.ts';
 import { PACKING_LIMITS } from './segments/pack-segment.ts';
 import { PackingTurns } from './segments/packing-turns.ts';
 import { SegmentCache } from './segments/segment-cache.ts';
@@ -99,10 +102,16 @@ export function createAwsContext({
     scheduledFlushes: recentEntries(10_000),
     segments,
     packed,
-    draftLists: recentEntries(200),
+    draftLists: new ListedCache(
+      options.clock,
+      async (id) => (await loadDrafts(options.table, id)).drafts,
+    ),
     draftRequests: recentEntries(1_000),
     keyIndexes: new KeyIndexReader(options.objects, memoryShare),
-    keyIndexLists: recentEntries(200),
+    keyIndexLists: new ListedCache(
+      options.clock,
+      async (id) => (await loadKeyIndexes(options.table, id)).indexes,
+    ),
     keyIndexRequests: recentEntries(1_000),
     readAhead: new ReadAhead(segments, packed, memoryShare),
     looseRefs: recentEntries(32_768),

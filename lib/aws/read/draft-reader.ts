@@ -18,8 +18,6 @@ import type { PlacedPiece } from '../segments/segment-item.ts';
 import type { PlacedRef } from '../streams/placed-refs.ts';
 import type { Tail } from '../streams/tail-item.ts';
 
-/** A stale list is safe. */
-const CACHED_MS = 5_000;
 /** Each costs one request for its index. */
 const DRAFTS_AHEAD_MAX = 32;
 /** More than maintenance leaves undrafted. */
@@ -29,18 +27,12 @@ const OVERDUE_MS = 5 * 60_000;
 
 /** The drafts that end above the offset. A reader near the tail does not look for any. */
 export async function draftsFrom(
-  context: AwsContext,
+  { layout, draftLists }: AwsContext,
   { streamId, base }: Tail,
   from: number,
 ): Promise<readonly PlacedPiece[]> {
-  const { table, layout, clock, draftLists } = context;
   if (base - from < DRAFT_OBJECTS_MIN || !(await layout.writable(LAYOUT_OF.drafts))) return [];
-  let cached = draftLists.get(streamId);
-  if (cached === undefined || clock.elapsedMs() - cached.atMs >= CACHED_MS) {
-    cached = { drafts: (await loadDrafts(table, streamId)).drafts, atMs: clock.elapsedMs() };
-    draftLists.set(streamId, cached);
-  }
-  return cached.drafts.filter(({ end }) => end > from);
+  return await draftLists.from(streamId, from);
 }
 
 /** Adds from the first of the drafts. Returns false if that is missing or damaged. */
@@ -91,7 +83,7 @@ async function requestRedo(
   streamId: StreamId,
   draft: PlacedPiece,
 ): Promise<void> {
-  context.draftLists.delete(streamId);
+  context.draftLists.evict(streamId);
   const list = await loadDrafts(context.table, streamId);
   if (!list.drafts.some(({ ulid }) => isSameUlid(ulid, draft.ulid))) return;
   await saveDrafts(context, list, withRedo(list, draft));

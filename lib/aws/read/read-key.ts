@@ -39,8 +39,6 @@ const LONG_ROUND: Round = { indexes: 32, runs: 256, bytes: 12 * MIB };
 const SHORT_ROUND: Round = { indexes: 8, runs: 16, bytes: 1 * MIB };
 /** Bounds the CPU time of a round whose blocks compress well. */
 const DECODED_BYTES_MAX = 32 * MIB;
-/** A stale list is safe. */
-const CACHED_MS = 5_000;
 /** A process asks for a stream's missing index at most this often. */
 const REQUEST_EVERY_MS = 5 * 60_000;
 
@@ -58,7 +56,7 @@ export async function addIndexed(context: AwsContext, tail: Tail, page: Page): P
   const sealedEnd = tail.segment?.first ?? 0;
   if (filter?.key === undefined || from >= sealedEnd) return false;
   if (!(await context.layout.writable(LAYOUT_OF.drafts))) return false;
-  const indexes = (await cachedIndexes(context, tail.streamId)).filter(({ end }) => end > from);
+  const indexes = await context.keyIndexLists.from(tail.streamId, from);
   const unindexed = (indexes[0]?.base ?? sealedEnd) - from;
   if (unindexed > 0) {
     // Each piece that the page has passed counts as a skip.
@@ -72,17 +70,6 @@ export async function addIndexed(context: AwsContext, tail: Tail, page: Page): P
   const plan = await planRuns(context, page, { indexes: wanted, key: filter.key });
   page.skipTo(await addRuns(context, page, { ...firstRound(plan, round), key: filter.key }));
   return page.next > from;
-}
-
-async function cachedIndexes(
-  { table, clock, keyIndexLists }: AwsContext,
-  streamId: StreamId,
-): Promise<readonly PlacedPiece[]> {
-  const cached = keyIndexLists.get(streamId);
-  if (cached !== undefined && clock.elapsedMs() - cached.atMs < CACHED_MS) return cached.indexes;
-  const { indexes } = await loadKeyIndexes(table, streamId);
-  keyIndexLists.set(streamId, { indexes, atMs: clock.elapsedMs() });
-  return indexes;
 }
 
 /** Ends before the first gap between the indexes, index that cannot be read, or piece that is not indexed. */
@@ -187,7 +174,7 @@ async function requestRebuild(
   streamId: StreamId,
   broken: PlacedPiece,
 ): Promise<void> {
-  context.keyIndexLists.delete(streamId);
+  context.keyIndexLists.evict(streamId);
   const list = await loadKeyIndexes(context.table, streamId);
   const others = list.indexes.filter(({ ulid }) => !isSameUlid(ulid, broken.ulid));
   if (others.length === list.indexes.length) return;

@@ -1,5 +1,6 @@
 /** Drafts and key tags (PROTOCOL R38, R39), with the real limits. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { measureRange } from '../../../lib/aws/read/measure-range.ts';
 import { draftListKey } from '../../../lib/aws/shared/table-key.ts';
 import { chunkPrefix, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
 import { tagOfKey } from '../../../lib/format/tail-ref.ts';
@@ -35,6 +36,31 @@ test('T24: a replay of the active segment takes a tenth of the requests, and pac
   for (const _ of range(0, 2)) await rig.pass(2 * HOUR_MS);
   expect(rig.large()).toHaveLength(1);
   expect((await rig.costOfRead()).texts).toEqual(textsOf(rig.sent));
+});
+
+test('T24: drafts measure a claim without a query, and with the same result as the refs', async () => {
+  const rig = await openStream();
+  for (const count of [1_024, 256]) await rig.publish(count).then(() => rig.pass(MINUTE_MS));
+  const [{ end: between }, { end }] = await rig.drafts();
+  const query = vi.spyOn(rig.table, 'query');
+  const measure = (from, to, bytesMax) =>
+    measureRange(rig.context(), { streamId: rig.streamId, from, end: to, bytesMax });
+
+  expect(await measure(between - 50, between + 50, 1e6)).toBe(between + 50);
+  expect(query).not.toHaveBeenCalled();
+
+  const ranges = [
+    [5, 105],
+    [between - 50, between + 50],
+    [end - 5, rig.sent.length],
+  ];
+  const measureAll = () =>
+    Promise.all(
+      ranges.flatMap((one) => [10, 300, 1e6].map((bytesMax) => measure(...one, bytesMax))),
+    );
+  const drafted = await measureAll();
+  await rig.objects.deleteMany(rig.large());
+  expect(await measureAll()).toEqual(drafted);
 });
 
 test('T24: a read by key fetches only the single publishes of that key', async () => {
