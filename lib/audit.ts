@@ -1,11 +1,11 @@
 /**
- * `npm run audit`: reports lost, corrupt and orphaned data in a store. Changes nothing without `--repair` or
+ * `npm run audit`: reports lost, corrupt and orphaned data in a store. Changes nothing without `--repair`, `--replaces` or
  * `--skip-damaged`. Exits with 0 if the store is sound, 1 if there are findings, and 2 if the audit could not
  * complete.
  */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { openAwsAudit } from './aws/open-audit.ts';
+import { type OpenedAudit, openAwsAudit } from './aws/open-audit.ts';
 import { AUDIT_FLAGS, AUDIT_USAGE } from './config/flags.ts';
 import { parseStore, type StoreConfig } from './config/store-config.ts';
 import { parseInstant } from './core/log/instant.ts';
@@ -26,12 +26,13 @@ async function main(): Promise<number> {
     values: {
       repair = false,
       'restore-point': point,
+      replaces = [],
       help,
       json = false,
       'skip-damaged': skips = false,
       ...values
     },
-  } = parseArgs({ options: AUDIT_FLAGS });
+  } = parseArgs({ options: { ...AUDIT_FLAGS, replaces: { type: 'string', multiple: true } } });
   if (help) {
     process.stdout.write(AUDIT_USAGE);
     return 0;
@@ -43,20 +44,29 @@ async function main(): Promise<number> {
   const clock = createSystemClock();
   if (point !== undefined && !(repair && parsed.store.kind === 'aws'))
     throw new Error('--restore-point needs --repair and --store aws');
+  checkReplaced(replaces, parsed.store);
   const pointMs = point === undefined ? undefined : parseRestorePoint(point, clock);
   const output = json ? process.stderr : process.stdout;
-  const { audit, close } = openAudit(parsed.store, clock);
+  const { audit, takeOver, close } = openAudit(parsed.store, clock, replaces);
   try {
-    if (repair)
-      for await (const done of audit.repair(pointMs))
-        output.write(`repaired: ${printable(done)}\n`);
+    const steps = repair ? audit.repair(pointMs) : ((await takeOver?.()) ?? []);
+    for await (const done of steps) output.write(`repaired: ${printable(done)}\n`);
     return await report(audit, clock, { json, skips, repair });
   } finally {
     close();
   }
 }
 
-function openAudit(store: StoreConfig, clock: Clock): { readonly audit: Audit; close(): void } {
+function checkReplaced(tables: readonly string[], store: StoreConfig): void {
+  if (tables.length === 0) return;
+  if (store.kind !== 'aws') throw new Error('--replaces needs --store aws');
+  if (tables.some((table) => !/^[\w.-]{3,255}$/.test(table) || table === store.table))
+    throw new Error(
+      '--replaces must be the name of another table than --table, such as varve-prod',
+    );
+}
+
+function openAudit(store: StoreConfig, clock: Clock, replaces: readonly string[]): OpenedAudit {
   if (store.kind === 'embedded') return openFolderAudit(store.data, clock);
   const dependencies = {
     clock,
@@ -64,7 +74,7 @@ function openAudit(store: StoreConfig, clock: Clock): { readonly audit: Audit; c
     meter: createPrometheusMeter(),
     telemetry: { error: () => {}, warn: () => {} },
   };
-  return openAwsAudit(store, dependencies, { progress: progressPrinter(clock) });
+  return openAwsAudit(store, dependencies, { replaces, progress: progressPrinter(clock) });
 }
 
 /** Prints a line only if the last one is some seconds old. */

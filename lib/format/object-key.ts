@@ -120,6 +120,17 @@ export function parseSkippedObjectName(name: string): SkippedKey | undefined {
     : { streamId: streamId(id), first: Number(first), end: Number(end) };
 }
 
+/** Followed by the name of a table that a restored one replaced. */
+const REPLACED_PREFIX = 'replaced/';
+
+export function replacementRecordName(table: string): string {
+  return `${REPLACED_PREFIX}${table}`;
+}
+
+export function isReplacementRecordName(name: string): boolean {
+  return name.startsWith(REPLACED_PREFIX);
+}
+
 function isRange(first: number, end: number): boolean {
   return Number.isSafeInteger(first) && Number.isSafeInteger(end) && first >= 0 && first < end;
 }

@@ -39,7 +39,7 @@ export async function cancelDelayed(context: AwsContext, id: DelayedId): Promise
       { kind: 'delete', key: timerKey(shard, id), condition: 'attribute_exists(#k)' },
     ]);
     if (result.kind === 'done') {
-      await removeBodies(context, [timer]);
+      await removeBodies(context, [timer], 'request');
       return true;
     }
     const [ofShard, ofTimer] = result.steps;

@@ -111,6 +111,7 @@ export async function withRecord(
 export async function removeBodies(
   context: Pick<AwsContext, 'objects' | 'table' | 'telemetry'>,
   gone: readonly StoredTimer[],
+  cause?: 'request',
 ): Promise<void> {
   const needed = new Map<string, NeededObject>();
   for (const { message, body, bulk } of gone) {
@@ -125,7 +126,7 @@ export async function removeBodies(
     const checks = [...needed.values()].map((one) => slots.run(() => isUnneeded(context, one)));
     const unneeded = await allEnded(checks);
     const names = [...needed.keys()].filter((_, at) => unneeded[at]);
-    if (names.length > 0) await context.objects.deleteMany(names);
+    if (names.length > 0) await context.objects.deleteMany(names, cause);
   } catch (error) {
     // The object is still deleted with its target.
     context.telemetry.error('removing_held_failed', { error });

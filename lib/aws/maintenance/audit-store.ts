@@ -4,6 +4,7 @@
  */
 import type { StreamId } from '../../core/log/ids.ts';
 import {
+  isReplacementRecordName,
   parseChunkObjectName,
   parseDelayedObjectName,
   parseKeyIndexName,
@@ -174,7 +175,7 @@ async function isForeign(
   name: string,
   streamId: StreamId | undefined,
 ): Promise<boolean> {
-  if (streamId === undefined) return true;
+  if (streamId === undefined) return !isReplacementRecordName(name);
   if (!isOld(context, name)) return false;
   const tombstone = await context.table.get(tombstoneKey(streamId));
   return tombstone === undefined && (await context.streams.loadById(streamId)) === undefined;

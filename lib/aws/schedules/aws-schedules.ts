@@ -115,7 +115,11 @@ async function save(context: AwsContext, write: ScheduleWrite): Promise<boolean>
   const isFenced = write.isRequested || !write.before || !after;
   const { table } = isFenced ? underGeneration(context, stateKey(write.name)) : context;
   if ((await table.transact(steps, transactionToken(context))).kind === 'conflict') {
-    await removeBodies(context, storedTimers(timers, ulid));
+    await removeBodies(
+      context,
+      storedTimers(timers, ulid),
+      write.isRequested ? 'request' : undefined,
+    );
     return false;
   }
   await wakeForDelayed(context, timers);

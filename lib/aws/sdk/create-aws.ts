@@ -24,6 +24,8 @@ export interface AwsOptions extends AwsSettings {
 export interface Aws {
   readonly table: Table;
   readonly objects: Objects;
+  /** Another table of the same account and region. */
+  tableNamed(name: string): Table;
   /** For the calls to the bucket that only a repair makes. */
   readonly s3: S3Options;
   /** Returns a function that invokes the Lambda function asynchronously. */
@@ -41,8 +43,11 @@ export function createAws(options: AwsOptions): Aws {
   const metrics = createAwsMetrics(meter);
   const calls = createAwsCalls({ clock, random, metrics, retries });
   const s3 = { client: clients.s3, bucket, calls, metrics, clock };
+  const tableNamed = (name: string): Table =>
+    createDynamoTable({ client: clients.dynamodb, table: name, calls, metrics });
   return {
-    table: createDynamoTable({ client: clients.dynamodb, table, calls, metrics }),
+    table: tableNamed(table),
+    tableNamed,
     objects: createS3Objects(s3),
     s3,
     invoke: (functionName) =>

@@ -2,6 +2,7 @@
 import { DynamoDBClient, type DynamoDBClientConfig } from '@aws-sdk/client-dynamodb';
 import type { LayoutState } from '../../ports/layout.ts';
 import type { Meter } from '../../ports/meter.ts';
+import { ReplacedTable } from '../../ports/store-error.ts';
 import { createSystemClock } from '../../process/system-clock.ts';
 import { createSystemRandom } from '../../process/system-random.ts';
 import { LAYOUT_MIN, readLayout, upgradeLayout } from '../shared/table-layout.ts';
@@ -44,6 +45,11 @@ export function createLayoutClient(
 
 export function isMissingTable(error: unknown): boolean {
   return Object(Object(error).cause).name === 'ResourceNotFoundException';
+}
+
+/** Its message names the fix. */
+export function isReplacedTable(error: unknown): error is Error {
+  return error instanceof ReplacedTable;
 }
 
 /** The cause of a failure, with its fix if that is known. */

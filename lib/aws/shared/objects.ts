@@ -42,8 +42,8 @@ export interface Objects {
   /** `page` is the `next` of an earlier page, or a name to start after. */
   list(query: { readonly prefix: string; readonly page?: string }): Promise<ObjectPage>;
 
-  /** Ignores missing objects. */
-  deleteMany(names: readonly string[]): Promise<void>;
+  /** Ignores missing objects. Except for a request, the store first checks that its table was not replaced. */
+  deleteMany(names: readonly string[], cause?: 'request'): Promise<void>;
 
   presignedUrl(name: string, expiresSeconds: number): Promise<string>;
 }

@@ -1,11 +1,14 @@
 /** Checks of the account, the stack and the storage. They only read. */
 
 import { HeadBucketCommand } from '@aws-sdk/client-s3';
-import { createLayoutClient, describeLayout } from '../../aws/sdk/layout-client.ts';
+import {
+  createLayoutClient,
+  describeLayout,
+  isReplacedTable,
+} from '../../aws/sdk/layout-client.ts';
 import { capacityWarning } from '../../core/log/auto-express-setting.ts';
 import { invocationsForQuota } from '../../core/push/invocations.ts';
 import { createPrometheusMeter } from '../../http/system/prometheus-meter.ts';
-import { ReplacedTable } from '../../ports/store-error.ts';
 import type { Account } from './account.ts';
 import {
   check,
@@ -215,7 +218,7 @@ async function layout(account: Account, name: string): Promise<Outcome> {
       ? passed(detail)
       : warning(detail, 'deploy this version first: see docs/upgrading.md');
   } catch (error) {
-    if (error instanceof ReplacedTable) return failed(`${name} refuses requests`, error.message);
+    if (isReplacedTable(error)) return failed(`${name} refuses requests`, error.message);
     if (Object(error).cause?.name !== 'AccessDeniedException') throw error;
     return notRun('your credentials need dynamodb:GetItem and dynamodb:Query');
   } finally {

@@ -49,7 +49,8 @@ const EXPRESS_KEY_BYTES = 65;
 const EXPRESS_PARTITIONS = 16;
 /** Two functions run every minute. */
 const SCHEDULED_RUNS = 2 * (SECONDS_PER_MONTH / 60);
-const IDLE_MAINTAIN_RUN_SECONDS = 0.02;
+/** Mostly one GET. */
+const IDLE_MAINTAIN_RUN_SECONDS = 0.06;
 /** CPU time per request, plus parsing, compression and transfer per MiB. */
 export const COMPUTING_MS = 5;
 const COMPUTING_MS_PER_MIB = 20;
@@ -98,7 +99,8 @@ export function varveBill(workload: Workload): Bill {
     note: `${source.where}, ${source.asOf}`,
     lines: [
       line('S3 PUT', puts, AWS_PRICES.s3Put),
-      line('S3 GET', gets, AWS_PRICES.s3Get),
+      // Each run of `maintain` checks that its table was not replaced.
+      line('S3 GET', gets + SCHEDULED_RUNS / 2, AWS_PRICES.s3Get),
       line('S3 GiB-months', volume.gibStored, AWS_PRICES.s3GibMonth),
       line('S3 noncurrent GiB-months', noncurrentGib(workload, volume), AWS_PRICES.s3GibMonth),
       tableLine(workload, 'write', writeUnits),

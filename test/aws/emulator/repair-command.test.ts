@@ -40,6 +40,13 @@ test('FD11: the command repairs the table, and fails until the objects are back'
     code: 2,
     output: expect.stringContaining('with a zone'),
   });
+  expect(await repair('--replaces', store.table)).toEqual({
+    code: 2,
+    output: expect.stringContaining('--replaces must be the name of another table'),
+  });
+  expect(await repair('--replaces', 'deleted-table')).toMatchObject({
+    output: expect.stringMatching(/took over from table deleted-table.*ResourceNotFound/),
+  });
   expect(await repair('--restore-point', point)).toEqual({
     code: 0,
     output: expect.stringMatching(/1 delete marker from.*1 messages.*1 orphan/s),

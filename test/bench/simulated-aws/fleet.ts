@@ -6,6 +6,7 @@
 
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createPollingWaker } from '../../../lib/aws/read/polling-waker.ts';
+import { ReplacementGuard } from '../../../lib/aws/restore/guard-replaced.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
@@ -63,7 +64,13 @@ export function createFleet(seed: number, { callMs = CALL_MS } = {}) {
   /** The dependencies of one instance. `options` go to its store. */
   function open(options) {
     const meter = createPrometheusMeter();
-    const store = createAwsStore({ clock, random, telemetry, meter, ...options });
+    const guard = new ReplacementGuard(
+      { ...options, name: 'fleet' },
+      options.telemetry ?? telemetry,
+    );
+    const dependencies = { clock, random, telemetry, meter, ...options, objects: guard.objects };
+    const opened = createAwsStore(dependencies);
+    const store = { ...opened, maintenance: guard.around(opened.maintenance) };
     const waker = createPollingWaker({
       local: createLocalWaker(),
       clock,

@@ -26,6 +26,7 @@ import { PUSH_ROWS } from './push-rows.ts';
 import { PUSHED_SINGLE_ROWS } from './pushed-single-rows.ts';
 import { measureDelivery, measurePages } from './read-rows.ts';
 import { REBUILD_ROWS } from './rebuild-rows.ts';
+import { REPAIR_ROWS } from './repair-rows.ts';
 import { REPLAY_CPU_ROWS } from './replay-cpu-rows.ts';
 import { REPLAY_ROWS } from './replay-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
@@ -128,6 +129,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...MEMORY_ROWS,
       ...OVERLOAD_ROWS,
       ...REBUILD_ROWS,
+      ...REPAIR_ROWS,
       ...REPLAY_ROWS,
       ...REPLAY_CPU_ROWS,
       ...TODAY_ROWS,

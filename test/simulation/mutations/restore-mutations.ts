@@ -1,10 +1,15 @@
-/** Breaks the repair of a restored group (PROTOCOL R36). */
+/** Breaks the repair of a restored group (PROTOCOL R36), and the replacement of a table (R42). */
 import type { Patch } from '../patches.ts';
 import type { Mutation } from './mutation.ts';
 
 function mutation(name: string, what: string, patch: Omit<Patch, 'file'>): Mutation {
   const file = 'lib/core/groups/plan-rewind.ts';
   return { name, what, scenario: 'restoring', seedsMax: 500, patches: [{ file, ...patch }] };
+}
+
+function replacing(name: string, what: string, patch: Patch): Mutation {
+  const patches = [{ ...patch, file: `lib/aws/restore/${patch.file}` }];
+  return { name, what, scenario: 'replacing', seedsMax: 1_000, patches };
 }
 
 export const RESTORE_MUTATIONS: readonly Mutation[] = [
@@ -19,5 +24,49 @@ export const RESTORE_MUTATIONS: readonly Mutation[] = [
   mutation('restore-skips-claims', 'rewinds a restored group to after its leased messages', {
     find: 'state.seeking ?? committedOf(state, first)',
     replace: 'state.seeking ?? state.claimed',
+  }),
+  replacing('replaced-checks-once', 'reads the record only at the start of a run', {
+    file: 'guard-replaced.ts',
+    find: "cause !== 'request'",
+    replace: 'false',
+  }),
+  replacing('replaced-unread-record', 'deletes objects when the record cannot be read', {
+    file: 'guard-replaced.ts',
+    find: 'await markIfReplaced(this.#named)',
+    replace: 'await markIfReplaced(this.#named).catch(() => undefined)',
+  }),
+  replacing(
+    'replaced-idle-serves',
+    'lets a replaced table serve until it has something to delete',
+    {
+      file: 'guard-replaced.ts',
+      find: 'await this.#refuseIfReplaced().then(() => 0, failure)',
+      replace: '0',
+    },
+  ),
+  replacing('replaced-late-mark', 'marks a table after the operator has returned to it', {
+    file: 'table-standing.ts',
+    find: "['g', 'v']",
+    replace: "['v']",
+  }),
+  replacing('replaced-by-drill', 'takes over from a table that is in use', {
+    file: 'take-over.ts',
+    find: 'nowMs() - uptime.seenMs < IDLE_MS_MIN',
+    replace: 'false',
+  }),
+  replacing('replaced-when-unreadable', 'takes over from a table that it cannot read', {
+    file: 'take-over.ts',
+    find: 'return isNamed ?',
+    replace: 'return true ?',
+  }),
+  replacing('replaced-two-owners', 'frees the old table before it replaces the current one', {
+    file: 'take-over.ts',
+    find: 'for (const owner of owners) {',
+    replace: 'await removeRecord(objects, self.name); for (const owner of owners) {',
+  }),
+  replacing('replaced-keeps-mark', 'leaves the mark in a table that has taken over', {
+    file: 'take-over.ts',
+    find: 'await changeStanding(context, (read) => clearMark(table, read));',
+    replace: '',
   }),
 ];

@@ -45,6 +45,7 @@ import { PARTITION_CHANGE_SCENARIO } from './partition-change-scenario.ts';
 import { PARTITION_SCENARIOS } from './partition-scenarios.ts';
 import { RACE_SCENARIOS } from './race-scenarios.ts';
 import { readPages } from './read-pages.ts';
+import { REPLACEMENT_SCENARIO } from './replacement-scenario.ts';
 import { REPLAY_SCENARIO } from './replay-scenario.ts';
 import { ROUTING_SCENARIOS } from './routing-scenarios.ts';
 import { named, type Scenario } from './scenario.ts';
@@ -225,6 +226,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...PUSH_SCENARIOS,
   ...MQTT_SCENARIOS,
   { name: 'upgrading', begin: beginUpgrade, cast: [], finish: async () => {} },
+  REPLACEMENT_SCENARIO,
   {
     name: 'everything',
     streams: 2,

@@ -1,0 +1,101 @@
+/**
+ * What the layout item says about the table itself (PROTOCOL R42): `b` its lineage, `n` its name, `o` the tables that
+ * it has yet to replace, `r` its successor, `u` its layout while it has one, and `g` a version of these. A restore copies
+ * them all. The table must be unguarded, because the guard refuses a table that has a successor.
+ */
+import {
+  asText,
+  listOf,
+  listValue,
+  numberOf,
+  numberValue,
+  textIn,
+  textValue,
+} from '../shared/attribute.ts';
+import type { Attribute, Item, Table } from '../shared/table.ts';
+import { LAYOUT_KEY } from '../shared/table-layout.ts';
+
+/** Every earlier release stops at a layout that it does not know, and so deletes nothing either. */
+const REPLACED_LAYOUT = 9_999;
+
+export interface Standing {
+  readonly item: Item | undefined;
+  readonly layout: number;
+  readonly lineage: number | undefined;
+  /** In a copy that was never repaired, this is the name of its original. */
+  readonly storedName: string | undefined;
+  readonly originals: readonly string[];
+  readonly successor: string | undefined;
+}
+
+export async function loadStanding(table: Table): Promise<Standing> {
+  const item = await table.get(LAYOUT_KEY);
+  const originals = item?.['o'] ? listOf(item, 'o') : [];
+  return {
+    item,
+    layout: item ? numberOf(item, item['u'] ? 'u' : 'v') : 1,
+    lineage: item?.['b'] && numberOf(item, 'b'),
+    storedName: textIn(item, 'n'),
+    originals: originals.map((name) => asText(name, () => 'the layout item')),
+    successor: textIn(item, 'r'),
+  };
+}
+
+export function isUnrepairedCopy({ storedName }: Standing, name: string): boolean {
+  return storedName !== undefined && storedName !== name;
+}
+
+export function markReplaced(table: Table, read: Standing, successor: string): Promise<boolean> {
+  return change(table, read, {
+    r: textValue(successor),
+    u: numberValue(read.layout),
+    v: numberValue(REPLACED_LAYOUT),
+  });
+}
+
+export function clearMark(table: Table, read: Standing): Promise<boolean> {
+  return change(table, read, { v: numberValue(read.layout), r: undefined, u: undefined });
+}
+
+export function storeName(
+  table: Table,
+  read: Standing,
+  { name, originals }: { readonly name: string; readonly originals: readonly string[] },
+): Promise<boolean> {
+  return change(table, read, { n: textValue(name), o: listValue(...originals.map(textValue)) });
+}
+
+/** Removes the attributes that are undefined. Returns false if the item has changed since it was read. */
+async function change(
+  table: Table,
+  { item }: Standing,
+  attributes: Partial<Item>,
+): Promise<boolean> {
+  const values: Record<string, Attribute> = { ':one': numberValue(1) };
+  const assignments: string[] = [];
+  const removals: string[] = [];
+  for (const [name, value] of Object.entries(attributes)) {
+    if (value === undefined) removals.push(`#${name}`);
+    else {
+      values[`:${name}`] = value;
+      assignments.push(`#${name} = :${name}`);
+    }
+  }
+  const removal = removals.length > 0 ? ` REMOVE ${removals.join(', ')}` : '';
+  const conditions = ['g', 'v'].map((name) => {
+    const read = item?.[name];
+    if (read === undefined) return `attribute_not_exists(#${name})`;
+    values[`:${name}Read`] = read;
+    return `#${name} = :${name}Read`;
+  });
+  const result = await table.update(
+    {
+      key: LAYOUT_KEY,
+      update: `SET ${assignments.join(', ')}${removal} ADD #g :one`,
+      condition: conditions.join(' AND '),
+      values,
+    },
+    'versioned',
+  );
+  return result.kind === 'done';
+}

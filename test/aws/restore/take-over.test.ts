@@ -1,0 +1,270 @@
+/** Tables that share a bucket, through the entry points of the functions and the audit. */
+import { beforeEach, expect, test, vi } from 'vitest';
+import { openAwsAudit } from '../../../lib/aws/open-audit.ts';
+import { openAws } from '../../../lib/aws/open-aws.ts';
+import { createAws } from '../../../lib/aws/sdk/create-aws.ts';
+import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
+import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createMemoryObjects } from '../../simulation/memory-objects.ts';
+import { createMemoryTable } from '../../simulation/memory-table.ts';
+import { createApi, START_MS } from '../../support/api.ts';
+import { createManualClock } from '../../support/manual-clock.ts';
+import { ok } from '../../support/queues/queue-steps.ts';
+
+vi.mock('../../../lib/aws/sdk/create-aws.ts');
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const STREAM = '/v1/streams/s';
+const LARGE = { text: 'x'.repeat(2_000), delay_ms: 2 * HOUR_MS };
+const refuse = () => Promise.reject(unavailableError('GetItem failed: AccessDeniedException'));
+
+let tables = new Map();
+let objects = createMemoryObjects();
+let nowMs = START_MS;
+/** The tables that the command may not use. */
+let denied = new Set<string>();
+
+beforeEach(async () => {
+  [tables, objects, nowMs, denied] = [new Map(), createMemoryObjects(), START_MS, new Set()];
+  createAws.mockImplementation(({ table }) => ({
+    table: tables.get(table),
+    tableNamed: (name) =>
+      denied.has(name) || !tables.has(name) ? { get: refuse } : tables.get(name),
+    objects,
+    tableTimeMs: () => 0,
+    close() {},
+  }));
+  await createStage('old');
+});
+
+async function createStage(name: string): Promise<void> {
+  tables.set(name, createMemoryTable());
+  const api = deploy(name);
+  await ok(api, `PUT ${STREAM}`, { storage_class: 'standard' });
+  await ok(api, `POST ${STREAM}/messages`, { messages: [{ text: 'first' }] });
+  await api.maintain();
+}
+
+/** A new instance, whose clock starts at the test's time. */
+function deploy(table: string) {
+  const openStore = (_, dependencies) => ({ ...openAws({ table }, dependencies), lanes: 'stream' });
+  return createApi({ store: 'aws', startMs: nowMs, openStore });
+}
+
+async function copy(source: string, name: string, afterMs = HOUR_MS): Promise<void> {
+  const table = createMemoryTable();
+  for (const item of tables.get(source).items()) await table.put({ item }, 'repair');
+  tables.set(name, table);
+  nowMs += afterMs;
+}
+
+function open(table: string, replaces?: string) {
+  const dependencies = {
+    clock: createManualClock(nowMs),
+    random: createSystemRandom(),
+    meter: createPrometheusMeter(),
+    telemetry: { error() {}, warn() {} },
+  };
+  return openAwsAudit({ table }, dependencies, { replaces: replaces ? [replaces] : [] });
+}
+
+const repair = async (table: string, replaces?: string) =>
+  (await Array.fromAsync(open(table, replaces).audit.repair())).join('\n');
+
+async function findings(table: string): Promise<string> {
+  const found: string[] = [];
+  const watcher = { found: ({ what }) => found.push(what), progress() {} };
+  await open(table).audit.run(watcher, new AbortController().signal);
+  return found.join('\n');
+}
+
+/** For each table, `serves` or the successor that its error names. */
+async function states(): Promise<Record<string, string>> {
+  const entries = [...tables.keys()].map(async (name) => {
+    const { status, text } = await deploy(name).call(`GET ${STREAM}`);
+    return [name, status === 200 ? 'serves' : /serving_table.* set to (\w+)/.exec(text)[1]];
+  });
+  return Object.fromEntries(await Promise.all(entries));
+}
+
+async function setLayout(name: string, layout: number): Promise<void> {
+  const values = { ':v': { N: `${layout}` } };
+  await tables.get(name).update({ key: LAYOUT_KEY, update: 'SET #v = :v', values }, 'repair');
+}
+
+/** Leaves the old table as if the repair had only written the record. */
+async function replaceWithoutMark(): Promise<void> {
+  await copy('old', 'new');
+  denied.add('old');
+  expect(await repair('new', 'old')).toContain('took over from table old, but could not mark it');
+  denied.clear();
+}
+
+test('FD12 FD13: a repair stops the original for every version, and the audits say which table is sound', async () => {
+  await copy('old', 'new');
+  expect(await findings('new')).toContain('a copy of old that was never repaired');
+  expect(await repair('new')).toContain('took over from table old, which now refuses requests');
+
+  expect(await states()).toEqual({ old: 'new', new: 'serves' });
+  expect(Number((await tables.get('old').get(LAYOUT_KEY)).v.N)).toBeGreaterThan(LAYOUT_VERSION);
+  expect(await findings('old')).toContain('replaced by new');
+  expect(await findings('new')).toBe('');
+  await repair('new');
+  expect(await states()).toEqual({ old: 'new', new: 'serves' });
+});
+
+test('FD12: maintenance of a replaced table logs an error, and a warm instance stops within five minutes', async () => {
+  await replaceWithoutMark();
+  expect(await findings('old')).toContain('replaced by new');
+  const [warm, maintainer] = [deploy('old'), deploy('old')];
+  await ok(warm, `GET ${STREAM}`);
+
+  await expect(maintainer.maintain()).rejects.toThrow('replaced by new');
+  expect(maintainer.errors).toMatchObject([{ event: 'table_replaced' }]);
+  await warm.clock.advance(5 * MINUTE_MS);
+  const refused = await warm.call(`POST ${STREAM}/messages`, { body: 'lost' });
+  expect([refused.status, refused.text]).toEqual([503, expect.stringContaining('--table new')]);
+});
+
+test('FD12: a release in a replaced table keeps the body that its successor needs', async () => {
+  await ok(deploy('old'), `POST ${STREAM}/messages`, { messages: [LARGE] });
+  await replaceWithoutMark();
+  nowMs += 2 * HOUR_MS;
+  await deploy('old')
+    .release()
+    .catch(() => {});
+
+  const api = deploy('new');
+  await api.release();
+  const { messages } = await ok(api, `GET ${STREAM}/messages?from=0`);
+  expect(messages.map(({ text }) => text)).toEqual(['first', LARGE.text]);
+  expect(await states()).toEqual({ old: 'new', new: 'serves' });
+});
+
+test.each(['unreadable', 'damaged'])(
+  'FD12: while the record is %s, a sweep deletes no object',
+  async (fault) => {
+    const api = deploy('old');
+    await ok(api, `DELETE ${STREAM}`);
+    const [chunk] = objects.names();
+    const get = vi.spyOn(objects, 'get');
+    get.mockImplementation(fault === 'damaged' ? async () => Uint8Array.of(1) : refuse);
+    await api.clock.advance(3 * HOUR_MS);
+    await api.maintain();
+    expect(objects.names()).toEqual([chunk]);
+    expect(api.errors).toContainEqual(expect.objectContaining({ event: 'maintenance_failed' }));
+
+    get.mockRestore();
+    await api.maintain();
+    expect(objects.names()).toEqual([]);
+  },
+);
+
+test('FD12: a request that deletes an object does not read the record', async () => {
+  const api = deploy('old');
+  await ok(api, `POST ${STREAM}/messages`, { messages: [LARGE] });
+  const { items } = await ok(api, 'GET /v1/delayed?stream=s');
+  const get = vi.spyOn(objects, 'get');
+  await ok(api, `DELETE /v1/delayed/${items[0].id}`);
+  expect(objects.names().filter((name) => name.includes('/h/'))).toEqual([]);
+  expect(get).not.toHaveBeenCalled();
+});
+
+test("FD12: an unrelated table in the bucket, and a new one with the original's name, work and can be restored", async () => {
+  await createStage('other');
+  await copy('old', 'new');
+  await repair('new');
+  await createStage('old');
+  await deploy('other').maintain();
+  expect(await states()).toEqual({ old: 'serves', new: 'serves', other: 'serves' });
+
+  await copy('old', 'newer');
+  await repair('newer');
+  expect(await states()).toMatchObject({ old: 'newer', new: 'serves', newer: 'serves' });
+});
+
+test.each([undefined, 'old'])(
+  'FD13: a drill with --replaces %s repairs its copy and takes nothing over',
+  async (replaces) => {
+    await copy('old', 'drill', 9 * MINUTE_MS);
+    expect(await repair('drill', replaces)).toMatch(
+      /took nothing over: .* last ten minutes.*recorded the restore/s,
+    );
+    expect(await findings('drill')).toBe('');
+    expect(await states()).toEqual({ old: 'serves', drill: 'serves' });
+
+    nowMs += MINUTE_MS;
+    await repair('drill');
+    expect(await states()).toEqual({ old: 'drill', drill: 'serves' });
+  },
+);
+
+test.each([
+  ['may be maintained by 0.5.0', () => setLayout('old', 10)],
+  [
+    'has no record of its maintenance',
+    () => tables.get('old').deleteMany([{ k: 'Layout', s: 'uptime' }]),
+  ],
+  ['cannot be read', () => denied.add('old')],
+  ['is gone', () => tables.delete('old')],
+])('FD13: an original that %s is replaced only if the operator names it', async (_, change) => {
+  await copy('old', 'new');
+  await change();
+  expect(await repair('new')).toMatch(/took nothing over: .*--replaces old/);
+  expect(objects.names()).not.toContain('replaced/old');
+  expect(await repair('new', 'old')).toContain('took over from table old');
+  expect(objects.names()).toContain('replaced/old');
+});
+
+test('FD13: a table that already serves takes over without a repair', async () => {
+  await tables.get('old').update({ key: LAYOUT_KEY, update: 'REMOVE #n, #b' }, 'repair');
+  await copy('old', 'new', 0);
+  expect(await repair('new')).toContain('does not name its original');
+  await deploy('new').maintain();
+  await expect(open('new', 'old').takeOver()).rejects.toThrow('last ten minutes');
+
+  nowMs += HOUR_MS;
+  await open('new', 'old').takeOver();
+  expect(await states()).toEqual({ old: 'new', new: 'serves' });
+});
+
+test.each(['old', 'new'])(
+  'FD13: a second restore, of the %s table, replaces both once they are idle',
+  async (source) => {
+    await copy('old', 'new');
+    await repair('new');
+    await deploy('new').maintain();
+    await copy(source, 'newer', MINUTE_MS);
+    expect(await repair('newer')).toContain('the maintenance of table new ran');
+    expect(await states()).toMatchObject({ new: 'serves' });
+
+    nowMs += HOUR_MS;
+    await repair('newer');
+    await expect(deploy('old').maintain()).rejects.toThrow('replaced by newer');
+    expect(await states()).toEqual({ old: 'newer', new: 'newer', newer: 'serves' });
+  },
+);
+
+test('FD13: going back needs both flags and an idle successor, keeps the layout, and survives an interruption', async () => {
+  await setLayout('old', 10);
+  await copy('old', 'new');
+  await repair('new', 'old');
+  await deploy('new').maintain();
+  await expect(repair('old')).rejects.toThrow('replaced by new');
+  await expect(open('old', 'new').takeOver()).rejects.toThrow('add --repair');
+  await expect(repair('old', 'new')).rejects.toThrow('last ten minutes');
+  expect(await states()).toEqual({ old: 'new', new: 'serves' });
+
+  nowMs += HOUR_MS;
+  vi.spyOn(objects, 'deleteMany').mockImplementationOnce(refuse);
+  await expect(repair('old', 'new')).rejects.toThrow('AccessDenied');
+  await expect(deploy('new').maintain()).rejects.toThrow('replaced by old');
+  await repair('old', 'new');
+  await deploy('old').maintain();
+  expect(await states()).toEqual({ old: 'serves', new: 'old' });
+  expect((await tables.get('old').get(LAYOUT_KEY)).v.N).toBe('10');
+  expect(await findings('old')).toBe('');
+});
