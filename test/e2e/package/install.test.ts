@@ -23,6 +23,7 @@ import { ROOT } from '../../../scripts/local/tools.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { fullTest } from '../../support/full-test.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { testArchives } from './archives.ts';
 import { checkKilledCopy } from './killed-copy.ts';
 import {
   changeLedgerSource,
@@ -325,6 +326,8 @@ describe('the serverless guides', () => {
 
   describe('examples/shop', () =>
     testShopExample({ at, sh, env: { ...env, ...CDK }, emulator: () => emulator }));
+
+  describe('the archives', () => testArchives({ at, sh, env: CDK, emulator: () => emulator }));
 
   if (IS_FULL)
     test('DR3 DR4: varve qualify passes, except for what only AWS can show', {
