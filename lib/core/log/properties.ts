@@ -50,8 +50,13 @@ export interface AmqpProperties {
   readonly content_type?: string | null;
   /** Header field types by JSON pointer. Present if the message had a header table. */
   readonly types?: Readonly<Record<string, string>>;
-  /** Properties that are not UTF-8 or exceed 2^53 - 1. */
+  /** Properties that are not UTF-8 or exceed 2^53 - 1, and the `sections` of a stream client's message. */
   readonly base64?: Readonly<Record<string, string>>;
+}
+
+/** The key in `types` of a field of the table at `parent`. */
+export function hintPointer(parent: string, name: string): string {
+  return `${parent}/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`;
 }
 
 const isText = (value: unknown) => typeof value === 'string';

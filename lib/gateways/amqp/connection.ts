@@ -1,8 +1,8 @@
 /** The state machine of a connection: handshake, channels, loss of access and closing (SPEC AM1, AM2). */
 import type { Socket } from 'node:net';
 import type { Principal } from '../../core/access/permission.ts';
-import { quote } from '../../core/quote.ts';
 import { HANDSHAKE_MS_MAX } from '../shared/listener.ts';
+import { vhostError } from '../shared/login.ts';
 import { Channel } from './channel.ts';
 import { AmqpError } from './codec/amqp-error.ts';
 import { decodeTable, encodeObject } from './codec/field-table.ts';
@@ -215,11 +215,8 @@ export class Connection {
   }
 
   #open({ virtualHost }: Method<'connection.open'>): void {
-    if (virtualHost !== '/' && virtualHost !== this.#context.vhost)
-      throw new AmqpError(
-        'NOT_ALLOWED',
-        `vhost ${quote(virtualHost)} does not exist; use "/", or set VARVE_VHOST on the server`,
-      );
+    const error = vhostError(virtualHost, this.#context.vhost);
+    if (error) throw new AmqpError('NOT_ALLOWED', error);
     this.#channelMax = this.#tunedChannelMax;
     this.#send({ name: 'connection.open-ok' });
     this.#watchAccess();

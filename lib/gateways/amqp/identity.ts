@@ -1,69 +1,38 @@
 /** The authenticated user of a connection, and the reporting of its errors (SPEC AM2, AM4). */
-import { ANONYMOUS, ANYONE, type Principal } from '../../core/access/permission.ts';
-import { DAMAGE_ADVICE, DISK_FULL_ADVICE, isCorrupt, isDiskFull } from '../../ports/store-error.ts';
-import type { AuditLog, Telemetry } from '../../ports/telemetry.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
+import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Access } from '../../services/access/authenticator.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES } from '../../wire/error-codes.ts';
+import { failureAdvice, Login } from '../shared/login.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
 import { decodeTable } from './codec/field-table.ts';
 import type { Method, MethodName } from './codec/methods.ts';
-
-const GUEST = 'guest';
 
 export interface IdentityDependencies {
   readonly access?: Access | undefined;
   readonly telemetry: Telemetry;
 }
 
-export class Identity {
-  principal: Principal = ANONYMOUS;
+export class Identity extends Login {
   readonly #dependencies: IdentityDependencies;
-  readonly #address: string | undefined;
-  /** The name in the login, if such a user exists. */
-  #claimedUser: string | undefined;
 
   constructor(dependencies: IdentityDependencies, address: string | undefined) {
+    super('amqp', dependencies.access, address);
     this.#dependencies = dependencies;
-    this.#address = address;
-  }
-
-  get user(): string {
-    return this.principal.kind === 'token' ? this.principal.subject : GUEST;
   }
 
   async logIn(method: Method<'connection.start-ok'>): Promise<void> {
     const [name = '', password = ''] = credentials(method);
-    const authenticator = this.#dependencies.access?.authenticator;
-    this.#claimedUser = authenticator?.knownName(name);
-    if (authenticator)
-      this.principal = await authenticator.logIn({ name, password, address: this.#address });
-    else if (name === GUEST && password === GUEST) this.principal = ANYONE;
-    else
-      throw new AmqpError(
-        'ACCESS_REFUSED',
-        'this server has no users or token settings; log in as guest with the password guest',
-      );
+    this.principal = await this.verify(name, password);
   }
 
   async renew(password: string): Promise<void> {
-    const login = { name: this.user, password, address: this.#address };
-    const renewed = await this.#dependencies.access?.authenticator.logIn(login);
-    if (!renewed) return;
-    if (renewed.subject !== this.user)
+    if (!this.#dependencies.access) return;
+    const renewed = await this.verify(this.user, password);
+    if (!this.isSameUser(renewed))
       throw new AmqpError('ACCESS_REFUSED', 'the new token must have the same subject');
     this.principal = renewed;
-  }
-
-  audit(event: Parameters<AuditLog>[0], details: Parameters<AuditLog>[1]): void {
-    const subject = this.principal.kind === 'token' ? this.user : null;
-    this.#dependencies.access?.audit(event, {
-      protocol: 'amqp',
-      subject,
-      ...(subject === null && this.#claimedUser && { user: this.#claimedUser }),
-      address: this.#address,
-      ...details,
-    });
   }
 
   /** Logs denials and internal errors, and returns the error to send. */
@@ -73,15 +42,8 @@ export class Identity {
       this.audit('access_denied', { operation, status: 403, reason: mapped.message });
     if (mapped) return mapped;
     this.#dependencies.telemetry.error('amqp_failed', { operation, error });
-    if (isCorrupt(error))
-      return preconditionFailed(
-        `stored data is corrupt, and the server's log names it; ${DAMAGE_ADVICE}`,
-      );
-    if (isDiskFull(error)) return new AmqpError('INTERNAL_ERROR', DISK_FULL_ADVICE);
-    return new AmqpError(
-      'INTERNAL_ERROR',
-      'the operation failed and may have taken effect; reconnect and retry',
-    );
+    const advice = failureAdvice(error);
+    return isCorrupt(error) ? preconditionFailed(advice) : new AmqpError('INTERNAL_ERROR', advice);
   }
 }
 

@@ -9,8 +9,9 @@ import { withHeaders } from '../../services/shared/record-headers.ts';
 import { equalBytes, memoizeBytes } from '../../wire/bytes.ts';
 import { dropFields } from '../../wire/json-text.ts';
 import type { WireRecord } from '../../wire/record.ts';
+import { asBuffer, NO_BYTES } from '../shared/writer.ts';
 import { preconditionFailed } from './codec/amqp-error.ts';
-import { asBuffer, NO_BYTES, SHORT_STRING_BYTES_MAX } from './codec/bytes.ts';
+import { SHORT_STRING_BYTES_MAX } from './codec/bytes.ts';
 import { decodeTable, encodeObject, encodeTable, type TypeHints } from './codec/field-table.ts';
 import { type Content, type Properties, PropertyList } from './codec/frames.ts';
 

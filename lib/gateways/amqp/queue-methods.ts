@@ -1,7 +1,6 @@
 /** The methods of a channel that name a queue, which may be a stream (SPEC AM3, AM5-AM7). */
 
 import { ANYONE, hasScopeOn, permits, type ResourceGrant } from '../../core/access/permission.ts';
-import { KEPT_SETTINGS } from '../../core/amqp/declarations.ts';
 import { dialectAttribute } from '../../core/amqp/dialect.ts';
 import { queueSources } from '../../core/dead-letters/dead-end-sources.ts';
 import { compareFields } from '../../core/log/field-table.ts';
@@ -17,8 +16,6 @@ import { touchQueue } from '../../services/queues/sweep-queue.ts';
 import { purgeQueue } from '../../services/queues/take-waiting.ts';
 import { ignoreMissing, queueNotFound } from '../../services/shared/log-error.ts';
 import { deleteStream } from '../../services/streams/change-stream.ts';
-import { checkStreamSettings } from '../../services/streams/check-settings.ts';
-import { declareStream } from '../../services/streams/declare-stream.ts';
 import { loadStream } from '../../services/streams/load-stream.ts';
 import type { Subscription } from '../../services/subscriptions/consumer.ts';
 import {
@@ -26,6 +23,7 @@ import {
   consumerCount,
   type QueueAttributes,
 } from '../../services/subscriptions/presence.ts';
+import { declareBrokerStream } from '../shared/declare-stream.ts';
 import {
   argumentsOf,
   consumerPriority,
@@ -298,12 +296,7 @@ export class QueueMethods {
       const message = `x-max-age ${maxAge} means ${maxAge} milliseconds; ${fix}`;
       telemetry.warn('duration_in_milliseconds', { stream: name, message });
     }
-    const declaration = { ...settings, kept: KEPT_SETTINGS.stream };
-    const { created, description } = await declareStream(components, name, declaration);
-    if (!created) return;
-    const request = { principal: ANYONE, isCreation: true };
-    for (const { code, message } of await checkStreamSettings(components, description, request))
-      telemetry.warn(code, { stream: name, message });
+    await declareBrokerStream(this.#context, name, settings);
   }
 
   #requireSameFlags(queue: QueueEntry, method: Method<'queue.declare'>): void {

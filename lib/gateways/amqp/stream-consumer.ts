@@ -1,6 +1,5 @@
 /** Feeds one consumer from a stream, with prefetch as credit and optional offset tracking (SPEC AM14). */
 import { type ConsumerName, offset, type StreamName } from '../../core/log/ids.ts';
-import type { Gap } from '../../core/log/position.ts';
 import { isPastEnd } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { storeOffset, visibleGeneration } from '../../services/consumers/stored-offsets.ts';
@@ -18,8 +17,10 @@ import {
 } from '../../services/subscriptions/consumer.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import { isRelativeStart } from '../../wire/relative-start.ts';
+import { reportSkipped } from '../shared/skipped-offsets.ts';
+import { asBuffer } from '../shared/writer.ts';
 import { streamOptions } from './arguments.ts';
-import { asBuffer, SHORT_STRING_BYTES_MAX } from './codec/bytes.ts';
+import { SHORT_STRING_BYTES_MAX } from './codec/bytes.ts';
 import type { Method } from './codec/methods.ts';
 import type { Consumer, GatewayDependencies } from './context.ts';
 import { toOutgoing } from './message-mapping.ts';
@@ -150,7 +151,7 @@ class StreamSubscription implements Subscription {
     const { signal } = this.#cancelled;
     while (this.#isBlocked) await this.#woken();
     await this.#source.following.run(signal, async (event) => {
-      if (event.kind === 'gap') this.#reportSkipped(event.gap);
+      if (event.kind === 'gap') reportSkipped(this.#gateway.components, this.#source, event.gap);
       for (const [at, record] of recordsOf(event.kind === 'batch' ? event.chunks : [])) {
         while (this.#isBlocked) await this.#woken();
         if (signal.aborted) return;
@@ -187,25 +188,11 @@ class StreamSubscription implements Subscription {
       if (found?.[0] === at) this.#deliver(at, found[1]);
       else {
         this.#open.delete(at);
-        this.#reportSkipped({ ...page.gap, requested: at, missing: 1 });
+        reportSkipped(components, this.#source, { ...page.gap, requested: at, missing: 1 });
       }
     }
     this.#isRedelivering = false;
     this.#resume();
-  }
-
-  /** AMQP cannot tell the consumer. A start below the first retained offset skips nothing, unless it was a stored one. */
-  #reportSkipped({ requested, missing, lost }: Omit<Gap, 'firstAvailable'>): void {
-    const { stream, trackedAs, following } = this.#source;
-    const { gap, resolved } = following.metadata;
-    if (requested === gap?.requested && resolved.from !== 'stored') return;
-    this.#gateway.components.metrics.reportDrop({
-      reason: lost ? 'lost' : 'retention',
-      count: missing,
-      stream,
-      ...(trackedAs && { consumer: trackedAs }),
-      offsets: [requested, requested + missing - 1],
-    });
   }
 
   #deliver(at: number, record: WireRecord): void {

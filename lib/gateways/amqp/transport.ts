@@ -2,8 +2,8 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../ports/clock.ts';
 import type { Turn, UploadTurns } from '../shared/upload-turns.ts';
+import { NO_BYTES } from '../shared/writer.ts';
 import { AmqpError } from './codec/amqp-error.ts';
-import { NO_BYTES } from './codec/bytes.ts';
 import {
   type Content,
   FRAME,

@@ -9,7 +9,7 @@ import type { Access } from '../../services/access/authenticator.ts';
 import type { Components } from '../../services/components.ts';
 import { type OpenConnection, ratesOf } from '../../services/management/broker-view.ts';
 import type { Presence } from '../../services/subscriptions/presence.ts';
-import { type Protocol, Refusals } from './refusals.ts';
+import { PROTOCOL_TITLES, type Protocol, Refusals } from './refusals.ts';
 
 export const HANDSHAKE_MS_MAX = 10_000;
 /** TCP keep-alive detects dead peers that turned heartbeats off. */
@@ -63,7 +63,7 @@ export async function listen<Open extends Connection>(
   const { host, port, tls, telemetry, meter, presence } = options;
   const { connectionsMax = handler.connectionsMax } = options;
   const { protocol } = handler;
-  const [metric, title] = [`varve_${protocol}_connections`, protocol.toUpperCase()];
+  const [metric, title] = [`varve_${protocol}_connections`, PROTOCOL_TITLES[protocol]];
   const connections = new Set<Open>();
   meter?.reading(
     { kind: 'gauge', name: metric, help: `Open ${title} connections.` },

@@ -9,7 +9,9 @@ const LOG_EVERY_MS = 10_000;
 type Reason = (typeof REASONS)[number];
 type Details = Parameters<Telemetry['warn']>[1];
 
-export type Protocol = 'amqp' | 'mqtt';
+export const PROTOCOL_TITLES = { amqp: 'AMQP', mqtt: 'MQTT', stream: 'RabbitMQ stream' };
+
+export type Protocol = keyof typeof PROTOCOL_TITLES;
 
 interface Dependencies {
   readonly protocol: Protocol;
@@ -28,7 +30,7 @@ export class Refusals {
   constructor(dependencies: Dependencies) {
     const counters = dependencies.meter?.counters({
       name: `varve_${dependencies.protocol}_refused_connections_total`,
-      help: `${dependencies.protocol.toUpperCase()} connections refused, by reason.`,
+      help: `${PROTOCOL_TITLES[dependencies.protocol]} connections refused, by reason.`,
       labels: ['reason'],
     });
     this.#dependencies = dependencies;

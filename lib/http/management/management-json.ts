@@ -129,7 +129,9 @@ export function connectionJson(connection: OpenConnection, { vhost }: Viewer): F
     node: NODE,
     user: userJson(connection.principal).name,
     state: connection.isPaused ? 'flow' : 'running',
-    protocol: { amqp: 'AMQP 0-9-1', mqtt: `MQTT ${version}` }[connection.protocol],
+    protocol: { amqp: 'AMQP 0-9-1', mqtt: `MQTT ${version}`, stream: 'stream' }[
+      connection.protocol
+    ],
     channels: connection.channels.length,
     ...connection.totals,
     ...ratesJson(connection.rates),

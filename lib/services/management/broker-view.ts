@@ -213,7 +213,7 @@ export interface NodeView {
 export interface OpenConnection {
   /** Both addresses. */
   readonly name: string;
-  readonly protocol: 'amqp' | 'mqtt';
+  readonly protocol: 'amqp' | 'mqtt' | 'stream';
   /** MQTT's protocol level. */
   readonly version: number | undefined;
   readonly principal: Principal;

@@ -1,7 +1,6 @@
 /** Damaged AMQP input decodes or throws an AmqpError, however it is split. Valid content survives storage byte for byte. */
 import assert from 'node:assert/strict';
 import { AmqpError } from '../../../lib/gateways/amqp/codec/amqp-error.ts';
-import { Writer } from '../../../lib/gateways/amqp/codec/bytes.ts';
 import { decodeTable, encodeTable } from '../../../lib/gateways/amqp/codec/field-table.ts';
 import {
   decodeContentHeader,
@@ -12,6 +11,7 @@ import {
 } from '../../../lib/gateways/amqp/codec/frames.ts';
 import { decodeMethod } from '../../../lib/gateways/amqp/codec/methods.ts';
 import { toMetadata, toOutgoing } from '../../../lib/gateways/amqp/message-mapping.ts';
+import { Writer } from '../../../lib/gateways/shared/writer.ts';
 import { BatchBuilder } from '../../../lib/services/publish/batch-builder.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';

@@ -3,10 +3,12 @@
  * JSON value, so a round trip reproduces the bytes (SPEC AM8, AM9). Type codes follow RabbitMQ's errata.
  */
 import { isUtf8 } from 'node:buffer';
+import { hintPointer } from '../../../core/log/properties.ts';
 import { quote } from '../../../core/quote.ts';
 import { type JsonPiece, scanElements, scanFields } from '../../../wire/json-text.ts';
+import { asBuffer, NO_BYTES, Writer } from '../../shared/writer.ts';
 import { AmqpError, preconditionFailed } from './amqp-error.ts';
-import { asBuffer, NO_BYTES, Reader, SHORT_STRING_BYTES_MAX, Writer } from './bytes.ts';
+import { Reader, SHORT_STRING_BYTES_MAX } from './bytes.ts';
 
 /** Maps a JSON pointer to a type code. The suffix `:base64` marks a value that JSON cannot represent. */
 export type TypeHints = Readonly<Record<string, unknown>>;
@@ -123,10 +125,6 @@ function defaultType(json: string): string {
   return TYPE_BY_INITIAL[json.charAt(0)] ?? (INT64.fromJson(json) ? 'l' : 'd');
 }
 
-function childPointer(parent: string, name: string): string {
-  return `${parent}/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`;
-}
-
 /** `source` excludes the table's length prefix. */
 export function decodeTable(source: Buffer): Table {
   const decoder = new TableDecoder();
@@ -146,7 +144,7 @@ class TableDecoder {
         throw preconditionFailed(`field name ${quote(name)} must be UTF-8 and unique in its table`);
       fields.set(
         name,
-        `${JSON.stringify(name)}:${this.#value(reader, childPointer(pointer, name), depth)}`,
+        `${JSON.stringify(name)}:${this.#value(reader, hintPointer(pointer, name), depth)}`,
       );
     }
     return `{${[...fields.values()].join(',')}}`;
@@ -188,7 +186,7 @@ export function encodeTable(json: Uint8Array, types: TypeHints = {}): Buffer {
     for (const { name, value } of scanFields(source, start)) {
       if (Buffer.byteLength(name) > SHORT_STRING_BYTES_MAX) continue;
       writer.prefixed(1, name);
-      writeValue(value, childPointer(pointer, name), depth);
+      writeValue(value, hintPointer(pointer, name), depth);
     }
   }
 

@@ -1,7 +1,8 @@
 /** Frames (`type u8 | channel u16 | size u32 | payload | 0xCE`), content headers and property lists. */
 
+import { Writer } from '../../shared/writer.ts';
 import { AmqpError } from './amqp-error.ts';
-import { Reader, SHORT_STRING_BYTES_MAX, Writer } from './bytes.ts';
+import { Reader, SHORT_STRING_BYTES_MAX } from './bytes.ts';
 import { encodeMethod, type OutgoingMethod } from './methods.ts';
 
 export const PROTOCOL_HEADER = Buffer.from('AMQP\x00\x00\x09\x01');

@@ -1,7 +1,8 @@
 /** The methods of AMQP 0-9-1 with RabbitMQ's extensions. Their types, decoder and encoder derive from two tables. */
 
+import type { Writer } from '../../shared/writer.ts';
 import { AmqpError } from './amqp-error.ts';
-import { Reader, type Writer } from './bytes.ts';
+import { Reader } from './bytes.ts';
 
 /** Field names by wire type. `text` is a short string; `bytes` is a long string or an encoded table. */
 const FIELDS = {
