@@ -81,6 +81,8 @@ export class Presence {
   run: string;
   /** False while the record may have expired. */
   isValid = false;
+  /** No other process can open the store. */
+  readonly ownsStore: boolean;
   readonly #dependencies: PresenceDependencies;
   readonly #components: Components;
   readonly #seenAhead = new Map<string, { writtenMs: number; elapsedMs: number }>();
@@ -92,12 +94,20 @@ export class Presence {
   #loops: Promise<void>[] = [];
   #hasLeftovers = false;
   #isRegistered = false;
+  /** In elapsed time. */
+  #giveUpMs = Number.POSITIVE_INFINITY;
   #cancelDeadline = () => {};
 
   constructor(dependencies: PresenceDependencies) {
     this.#dependencies = dependencies;
     this.#components = dependencies.components;
+    this.ownsStore = dependencies.ownsStore;
     this.run = this.#newRun();
+  }
+
+  /** False as soon as others may take the run for ended, even if a suspended process has not run its timers yet. */
+  isCurrent(run: string): boolean {
+    return run === this.run && this.#components.clock.elapsedMs() < this.#giveUpMs;
   }
 
   /** Calls `handle` whenever the record may have expired. It must close the run's connections. */
@@ -106,7 +116,7 @@ export class Presence {
   }
 
   async start(): Promise<void> {
-    const { ownsStore } = this.#dependencies;
+    const { ownsStore } = this;
     await this.#register().catch((error) => {
       // Consumers must be able to drain a full disk. With one server, the record only speeds up the next start.
       if (!ownsStore || !isDiskFull(error)) throw error;
@@ -215,7 +225,7 @@ export class Presence {
 
   async isAlive(run: string): Promise<boolean> {
     if (run === this.run) return true;
-    if (this.#dependencies.ownsStore) return false;
+    if (this.ownsStore) return false;
     const nowMs = this.#components.clock.nowMs();
     const record = await this.#components.consumers.load(this.#streamId, run as ConsumerName);
     if (record && isAhead(record.writtenMs, nowMs)) return this.#isRenewing(run, record.writtenMs);
@@ -246,12 +256,14 @@ export class Presence {
       next: offset(0),
       nowMs,
     });
-    if (run !== this.run) return;
+    if (!this.isCurrent(run)) return;
     this.isValid = true;
-    if (this.#dependencies.ownsStore) return;
+    if (this.ownsStore) return;
+    this.#giveUpMs = giveUpMs;
     this.#cancelDeadline();
     this.#cancelDeadline = clock.alarm(Math.max(giveUpMs - clock.elapsedMs(), 0), () => {
       this.isValid = false;
+      this.#giveUpMs = Number.POSITIVE_INFINITY;
       this.run = this.#newRun();
       for (const handle of this.#lossHandlers) handle();
     });
@@ -274,7 +286,7 @@ export class Presence {
 
   async #sweepQueues(ended: readonly string[]): Promise<void> {
     // On a shared store, claims expire together with the record.
-    const members = (this.#dependencies.ownsStore ? ended : []) as readonly MemberName[];
+    const members = (this.ownsStore ? ended : []) as readonly MemberName[];
     for (let startAfter: string | undefined = ''; startAfter !== undefined; ) {
       const { items, hasMore } = await listQueues(this.#components, { ...FIRST_PAGE, startAfter });
       for (const { name, definition } of items) {
