@@ -71,7 +71,8 @@ const POLL_MS = 60_000;
 const GATEWAYS = [
   {
     title: 'AMQP 0-9-1',
-    scheme: 'amqp',
+    schemes: ['amqp', 'amqps'],
+    flag: '--amqp-port',
     port: 'amqpPort',
     listen: async (options: ListenerOptions, config: ServerConfig) =>
       (await import('./gateways/amqp/listener.ts')).listenAmqp({
@@ -83,7 +84,8 @@ const GATEWAYS = [
   },
   {
     title: 'MQTT',
-    scheme: 'mqtt',
+    schemes: ['mqtt', 'mqtts'],
+    flag: '--mqtt-port',
     port: 'mqttPort',
     listen: async (options: ListenerOptions, config: ServerConfig) =>
       (await import('./gateways/mqtt/listener.ts')).listenMqtt({
@@ -95,6 +97,19 @@ const GATEWAYS = [
           if (!config.insecure && !options.access)
             rejectForeign(headers, createCrossOrigin(config.corsOrigins), config.tls && 'https');
         },
+      }),
+  },
+  {
+    title: 'RabbitMQ streams',
+    schemes: ['rabbitmq-stream', 'rabbitmq-stream+tls'],
+    flag: '--stream-port',
+    port: 'streamPort',
+    listen: async (options: ListenerOptions, config: ServerConfig) =>
+      (await import('./gateways/stream/listener.ts')).listenStream({
+        ...options,
+        version: VERSION,
+        vhost: config.vhost,
+        advertised: config.streamAddress,
       }),
   },
 ] as const;
@@ -168,7 +183,7 @@ interface Served {
 }
 
 interface Gateways {
-  readonly listeners: readonly { title: string; scheme: string; listener: Listener }[];
+  readonly listeners: readonly ((typeof GATEWAYS)[number] & { listener: Listener })[];
   close(): Promise<void>;
 }
 
@@ -208,8 +223,7 @@ async function serveGateways(
     } catch (cause) {
       await close();
       await store.close();
-      const flag = `--${gateway.scheme}-port`;
-      throw new StartupError(listenError(cause, { ...config, port }, flag), { cause });
+      throw new StartupError(listenError(cause, { ...config, port }, gateway.flag), { cause });
     }
   }
   return { listeners, close };
@@ -339,8 +353,8 @@ function greeting(
 ): string {
   const broker = (gateways?.listeners ?? [])
     .map(
-      ({ title, scheme, listener }) =>
-        `  ${title.padEnd(17)}${urlOf(config, listener.address).replace('http', scheme)}\n`,
+      ({ title, schemes: [plain, secure], listener }) =>
+        `  ${title.padEnd(17)}${urlOf(config, listener.address).replace(/^\w+/, config.tls ? secure : plain)}\n`,
     )
     .join('');
   const url = urlOf(config, address);

@@ -46,4 +46,7 @@ jobs:
           apt-get update -q
           apt-get install -y -q --no-install-recommends jq python3-venv
           npm install --global npm@11
+      - name: Install Java for the stream client
+        if: inputs.full || github.event_name == 'schedule'
+        run: apt-get install -y -q --no-install-recommends default-jdk-headless maven
       - run: ${{ (inputs.full || github.event_name == 'schedule') && 'npm run test:full' || 'bash .ci/run' }}

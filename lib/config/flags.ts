@@ -32,6 +32,11 @@ export const SERVER_FLAGS = {
     'time',
     'how long a session lasts offline (VARVE_MQTT_SESSION_EXPIRY)',
   ),
+  'stream-port': text(
+    'number',
+    "also serve RabbitMQ's stream protocol, usually on 5552 (VARVE_STREAM_PORT)",
+  ),
+  'stream-advertise': text('host', 'HOST[:PORT] that stream clients dial (VARVE_STREAM_ADVERTISE)'),
   ...STORE_FLAGS,
   'create-store': toggle('create a missing bucket or table'),
   linger: text('duration', 'how long a publish waits to share a commit (VARVE_LINGER)'),

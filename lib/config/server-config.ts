@@ -29,6 +29,9 @@ export interface ServerConfig {
   /** MQTT is off unless this is set (SPEC MT1). */
   readonly mqttPort?: number;
   readonly mqttExpiryMs?: number;
+  /** The stream protocol is off unless this is set (SPEC RS1). */
+  readonly streamPort?: number;
+  readonly streamAddress?: { readonly host: string; readonly port: number | undefined };
   readonly host: string;
   readonly store: StoreConfig;
   /** How long the first publish waits for others to share its commit (SPEC P1). */
@@ -79,6 +82,19 @@ const expirySchema = z
   })
   .refine((ms) => ms >= 1_000, 'must be a duration of at least 1s, such as 12h or 7D');
 
+const ADDRESS_SYNTAX = /^(?:([\w.-]{1,253})|\[([0-9a-f:.]{2,45})\])(?::([1-9][0-9]{0,4}))?$/i;
+
+const addressSchema = z
+  .string()
+  .transform((text) => {
+    const [, name, ipv6, port] = ADDRESS_SYNTAX.exec(text) ?? [];
+    return { host: name ?? ipv6 ?? '', port: port === undefined ? undefined : Number(port) };
+  })
+  .refine(
+    ({ host, port = 0 }) => host !== '' && port <= 65_535,
+    'must be HOST or HOST:PORT, such as events.example.com:5552 or [::1]:5552',
+  );
+
 const schema = z.object({
   port: portSchema,
   'amqp-port': portSchema.optional(),
@@ -86,6 +102,8 @@ const schema = z.object({
   'amqp-max-message-size': messageSizeSchema.optional(),
   'mqtt-port': portSchema.optional(),
   'mqtt-session-expiry': expirySchema.optional(),
+  'stream-port': portSchema.optional(),
+  'stream-advertise': addressSchema.optional(),
   host: z.string().min(1, 'must be an address to listen on'),
   insecure: z.boolean(),
 });
@@ -105,6 +123,8 @@ export function parseConfig(source: SettingSource): ParsedConfig {
     'amqp-max-message-size': optional('amqp-max-message-size'),
     'mqtt-port': optional('mqtt-port'),
     'mqtt-session-expiry': optional('mqtt-session-expiry'),
+    'stream-port': optional('stream-port'),
+    'stream-advertise': optional('stream-advertise'),
     host: flags['host'] ?? environment['VARVE_HOST'] ?? HOST_DEFAULT,
     insecure: flags['insecure'] ?? false,
   });
@@ -146,6 +166,8 @@ export function parseConfig(source: SettingSource): ParsedConfig {
 function gatewaySettings({
   'mqtt-port': mqttPort,
   'mqtt-session-expiry': mqttExpiryMs,
+  'stream-port': streamPort,
+  'stream-advertise': streamAddress,
   'amqp-port': amqpPort,
   'amqp-dialect': amqpDialect,
   'amqp-max-message-size': size = amqpDialect === 'rabbitmq' ? RABBITMQ_BODY_BYTES_MAX : undefined,
@@ -156,6 +178,8 @@ function gatewaySettings({
     ...(size && { amqpBodyBytesMax: size }),
     ...(mqttPort !== undefined && { mqttPort }),
     ...(mqttExpiryMs && { mqttExpiryMs }),
+    ...(streamPort !== undefined && { streamPort }),
+    ...(streamAddress && { streamAddress }),
   };
 }
 

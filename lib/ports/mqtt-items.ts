@@ -4,7 +4,7 @@ import { type ClientRecord, isClientRecord } from '../core/mqtt/client-record.ts
 import { decodeJson } from '../core/stored-json.ts';
 import { isRecord } from '../wire/record.ts';
 
-export type ItemKind = 'client' | 'retained' | 'dropped';
+export type ItemKind = 'client' | 'retained' | 'dropped' | 'election';
 
 export interface ItemVersion {
   /** Unique to one write. */

@@ -17,7 +17,7 @@ test('the documented metrics match the exposed ones', async () => {
   using folder = temporaryFolder();
   const server = await startServerProcess({
     data: folder.path,
-    flags: ['--amqp-port=0', '--mqtt-port=0'],
+    flags: ['--amqp-port=0', '--mqtt-port=0', '--stream-port=0'],
   });
   const stream = `${server.url}/v1/streams/s/messages`;
   await fetch(`${stream}?create=true`, { method: 'POST', body: 'x' });

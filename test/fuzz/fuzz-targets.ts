@@ -10,6 +10,7 @@ import { producerBodies } from './targets/producer-bodies.ts';
 import { publishBodies } from './targets/publish-bodies.ts';
 import { storedChunks } from './targets/stored-chunks.ts';
 import { storedSegments } from './targets/stored-segments.ts';
+import { streamFrames, streamMessages } from './targets/stream-protocol.ts';
 import { wireBatches } from './targets/wire-batches.ts';
 import { writtenTexts } from './targets/written-texts.ts';
 
@@ -26,4 +27,6 @@ export const FUZZ_TARGETS: readonly FuzzTarget[] = [
   httpRequests,
   amqpFrames,
   mqttPackets,
+  streamFrames,
+  streamMessages,
 ];

@@ -4,7 +4,7 @@ import { relative } from 'node:path';
 /** The files of `npm test`, unless their names end in `.slow.test.ts` or `.full.test.ts`. */
 export const QUICK_FILES = [
   'test/{core,wire,format,config,process,tidy,conformance}/**/*.test.ts',
-  'test/{e2e/main-job,amqp/publishing,mqtt/messages,cli/apply}.test.ts',
+  'test/{e2e/main-job,amqp/publishing,mqtt/messages,stream/messages,cli/apply}.test.ts',
 ];
 
 /** The folders that need more than Node, by the npm script that runs them. */
@@ -22,6 +22,7 @@ export const OWN_SUITES = {
   'test:producers': 'test/e2e/producers',
   'test:runtimes': 'test/e2e/runtimes',
   'test:simulation': 'test/simulation/long',
+  'test:stream': 'test/e2e/stream',
 };
 
 /** The commands for `npm test -- ARGS`. `files` are those of the arguments that select files. */

@@ -16,6 +16,8 @@ export interface ServerProcess {
   readonly amqpUrl: string | undefined;
   /** Set with `--mqtt-port`. */
   readonly mqttUrl: string | undefined;
+  /** Set with `--stream-port`. */
+  readonly streamPort: number | undefined;
   readonly pid: number;
   /** Its standard error so far. */
   errors(): string;
@@ -58,7 +60,9 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const gone = new Promise<void>((resolve) => child.once('exit', () => resolve()));
   let amqpUrl: string | undefined;
   let mqttUrl: string | undefined;
+  let streamUrl: string | undefined;
   child.stdout.on('data', (data) => {
+    streamUrl ??= /rabbitmq-stream\S*:\/\/\S+/.exec(data)?.[0];
     amqpUrl ??= /amqps?:\/\/\S+/.exec(data)?.[0];
     mqttUrl ??= /mqtts?:\/\/\S+/.exec(data)?.[0];
   });
@@ -68,6 +72,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     port: Number(new URL(url).port),
     amqpUrl,
     mqttUrl,
+    streamPort: streamUrl === undefined ? undefined : Number(new URL(streamUrl).port),
     pid: child.pid ?? 0,
     errors: () => errors,
     ended: () => gone,

@@ -101,7 +101,12 @@ const ALLOWED = {
     'ws',
     'node:{buffer,http,net,stream}',
   ],
-  'lib/gateways/': [...PURE, 'lib/ports/', 'lib/services/', 'node:{buffer,crypto,events,net,tls}'],
+  'lib/gateways/': [
+    ...PURE,
+    'lib/ports/',
+    'lib/services/',
+    'node:{buffer,crypto,events,net,tls,zlib}',
+  ],
   'lib/embedded/': [
     ...STORE,
     'node:{async_hooks,crypto,fs,fs/promises,os,path,perf_hooks,process,sqlite,stream/promises,v8,vm,worker_threads}',

@@ -30,7 +30,7 @@ const PLAIN_BYTES_MAX = 16_000;
 const PART_BYTES = 350_000;
 const PAGE_BYTES = 1024 * 1024;
 /** Every connect writes a client record. Retained messages share a partition, so that a filter is one query. */
-const SHARDS = { client: 16, retained: 1, dropped: 1 };
+const SHARDS = { client: 16, retained: 1, dropped: 1, election: 1 };
 
 function partitionOf(kind: ItemKind, shard: number): string {
   return `mqtt.${kind}.${shard}`;

@@ -38,10 +38,17 @@ export function planHeaders(
 
   if (isAmqp && Array.isArray(headers[DEATH]) && headers[DEATH].length > 0)
     return { kind: 'ok', dropped: [] };
-  const dropped = Object.keys(headers).filter(
-    (name) => name === DEATH || name.startsWith(FIRST_DEATH),
-  );
-  return { kind: 'ok', dropped };
+  return { kind: 'ok', dropped: Object.keys(headers).filter(isDeathHeader) };
+}
+
+/** Whether {@link planHeaders} keeps a header with a scalar value. */
+export function isPlainHeader(name: string, isText: boolean): boolean {
+  if (name === FILTER_VALUE) return isText;
+  return !ROUTING_LISTS.includes(name) && !isDeathHeader(name);
+}
+
+function isDeathHeader(name: string): boolean {
+  return name === DEATH || name.startsWith(FIRST_DEATH);
 }
 
 function rejectHeader(name: string, reason: string): RejectedMessage {

@@ -3,7 +3,11 @@
 import type { StreamName } from '../log/ids.ts';
 import { firstDifference } from '../log/settings.ts';
 import { quote } from '../quote.ts';
-import { PARTITION_ORDER } from '../super-streams/exchange-routing.ts';
+import {
+  inPartitionOrder,
+  layoutOfKeys,
+  PARTITION_ORDER,
+} from '../super-streams/exchange-routing.ts';
 import { superStreamFields } from '../super-streams/parse-super-stream.ts';
 import {
   PARTITIONS_MAX,
@@ -54,15 +58,6 @@ export function* findSuperStreams(
   return found;
 }
 
-/** Leaves out the bindings that have no order. */
-function inPartitionOrder(bindings: readonly BindingDefinition[]): readonly BindingDefinition[] {
-  return bindings
-    .map((binding) => ({ binding, order: Number(JSON.parse(binding.arguments)[PARTITION_ORDER]) }))
-    .filter(({ order }) => Number.isInteger(order))
-    .sort((a, b) => a.order - b.order)
-    .map(({ binding }) => binding);
-}
-
 /** Returns the cause if the entries are no valid super stream. */
 function recognize(
   exchange: Definitions['exchanges'][number],
@@ -90,9 +85,12 @@ function recognize(
   const error = partitionNameError(name, partitions);
   if (error) return error;
   for (const stream of streams) index.taken.add(stream.name);
-  const isNumbered = keys.every((key, number) => key === String(number));
-  const layout = { partitions, ...(!isNumbered && { bindingKeys: keys }) };
-  return { path: exchange.path, name, settings: { layout, settings }, bindings };
+  return {
+    path: exchange.path,
+    name,
+    settings: { layout: layoutOfKeys(keys), settings },
+    bindings,
+  };
 }
 
 /** The cause to keep plain streams, if consumers would no longer find one of them under its name. */

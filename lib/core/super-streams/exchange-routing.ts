@@ -27,6 +27,23 @@ export function partitionKeys({ partitions, bindingKeys }: PartitionLayout): rea
   return bindingKeys ?? Array.from({ length: partitions }, (_, number) => String(number));
 }
 
+/** The inverse of {@link partitionKeys}. */
+export function layoutOfKeys(keys: readonly string[]): PartitionLayout {
+  const isNumbered = keys.every((key, number) => key === String(number));
+  return { partitions: keys.length, ...(!isNumbered && { bindingKeys: keys }) };
+}
+
+/** Leaves out the bindings that have no order. */
+export function inPartitionOrder<Binding extends { readonly arguments: string }>(
+  bindings: readonly Binding[],
+): readonly Binding[] {
+  return bindings
+    .map((binding) => ({ binding, order: Number(JSON.parse(binding.arguments)[PARTITION_ORDER]) }))
+    .filter(({ order }) => Number.isInteger(order))
+    .sort((a, b) => a.order - b.order)
+    .map(({ binding }) => binding);
+}
+
 /** `isForwarded` is false for a publish to the exchange itself. */
 export type PartitionMatcher = (
   message: RoutedMessage,

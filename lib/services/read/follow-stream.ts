@@ -47,6 +47,8 @@ export type FollowEvent = { readonly progress: Progress } & (
       readonly chunks: readonly StoredChunk[];
       readonly next: Offset;
       readonly tail: Offset;
+      /** The first offset of the stream's newest chunk. */
+      readonly lastChunk: Offset;
     }
   | { readonly kind: 'ping'; readonly next: Offset; readonly tail: Offset }
   | { readonly kind: 'gap'; readonly gap: Gap }
@@ -296,7 +298,8 @@ class Follower {
       bytes: before.bytes + bytes,
     };
     this.#from = next;
-    if (count > 0) return this.#send({ kind: 'batch', chunks, next, tail: state.next, progress });
+    const { next: tail, lastChunk } = state;
+    if (count > 0) return this.#send({ kind: 'batch', chunks, next, tail, lastChunk, progress });
     return progress.covered > before.covered
       ? this.#send({ kind: 'advance', progress })
       : undefined;
