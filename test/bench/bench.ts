@@ -29,6 +29,7 @@ import { measureMqtt } from './rows/mqtt.ts';
 import { measurePackageMemory } from './rows/package-memory.ts';
 import { measurePush } from './rows/push.ts';
 import { measureQueues } from './rows/queues.ts';
+import { measureStreamProtocol } from './rows/stream-protocol.ts';
 import { RANDOM, runRows } from './run-rows.ts';
 import { describeInjected, runSimulated, SIMULATED_SEED } from './simulated-aws/run-simulated.ts';
 
@@ -66,6 +67,7 @@ const SIMULATED_QUICK = { ...SIMULATED, seconds: 2, warmUp: 100 };
 const GROUPS = {
   amqp: measureAmqp,
   mqtt: measureMqtt,
+  'stream-protocol': measureStreamProtocol,
   jobs: measureJobs,
   clients: measureClients,
   queues: measureQueues,
