@@ -3,14 +3,13 @@ import { createHash } from 'node:crypto';
 import { listShares } from '../../../lib/services/mqtt/group-queue.ts';
 import { readRetained } from '../../../lib/services/mqtt/messages.ts';
 import { recordsOf } from '../../../lib/services/subscriptions/consumer.ts';
-import { CALM, STORM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';
 import { runOut } from '../scenarios/run-out.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
+import { CALMLY, ROUGH, replaceServer, story } from '../scenarios/server-stage.ts';
 import { MqttStage } from './mqtt-stage.ts';
 
 const TOPICS = ['a', 'b'];
-const CALMLY = { faults: CALM, skewMs: 0 };
 const LONG_MS = 120_000;
 const ADOPTION_ROUNDS_MAX = 12;
 
@@ -85,13 +84,6 @@ async function publish(stage: MqttStage): Promise<void> {
   if (await stage.publish(topic, text)) for (const { owed } of subscribers) owed.add(text);
 }
 
-async function replaceServer(stage: MqttStage): Promise<void> {
-  const process = stage.anyServer()?.process;
-  if (process && stage.chance.percent(40)) return process.stall(stage.chance.below(45_000));
-  process?.crash();
-  await stage.startServer();
-}
-
 /** A subscription that races a retained publish gets the message, as retained or live. */
 async function raceRetained(stage: MqttStage): Promise<void> {
   const topic = `r/${stage.newNumber()}`;
@@ -146,29 +138,6 @@ async function replaceLarge(stage: MqttStage): Promise<void> {
   if (!(await stage.on(server, () => mqtt.swap(swap)))) return;
   demand(!stage.replaced.has(expected), 'RETAINED_LOST', () => `${expected} was replaced twice`);
   stage.replaced.add(expected);
-}
-
-/** Servers never fall idle, so one client runs all the work and then ends them. */
-function story(
-  parts: readonly (readonly [
-    work: (stage: MqttStage) => Promise<void>,
-    rounds: number,
-    pauseMsEnd: number,
-  ])[],
-) {
-  const work = async (stage: MqttStage) => {
-    await Promise.all([stage.startServer(), stage.startServer()]);
-    await Promise.all(
-      parts.map(async ([step, rounds, pauseMsEnd]) => {
-        for (let round = 0; round < rounds; round++) {
-          await stage.pause(stage.chance.below(pauseMsEnd));
-          await step(stage);
-        }
-      }),
-    );
-    stage.crashAll();
-  };
-  return [{ work, clients: 1, rounds: 1 }];
 }
 
 async function begin(world, { seed }): Promise<MqttStage> {
@@ -240,8 +209,6 @@ async function finish(stage: MqttStage): Promise<void> {
 }
 
 const visits = (at: number) => (stage: MqttStage) => visit(stage, stage.devices[at]);
-/** A stall of a process that polls is drawn so often that these are rare. */
-const ROUGH = { ...STORM, stall: 0.1, crash: 0.05 };
 
 export const MQTT_SCENARIOS: readonly Scenario<MqttStage>[] = [
   {

@@ -24,6 +24,7 @@ import { acknowledge, changeConsumerLimit } from './consume.ts';
 import { CONSUMER_SCENARIOS } from './consumer-scenarios.ts';
 import { DELAY_SCENARIOS } from './delay-scenarios.ts';
 import { DRAFT_SCENARIOS } from './draft-scenarios.ts';
+import { ELECTION_SCENARIO } from './election-scenario.ts';
 import { EXPIRY_SCENARIO } from './expiry-scenario.ts';
 import { EXPRESS_SCENARIOS } from './express-scenarios.ts';
 import { GROUP_SCENARIOS } from './group-scenarios.ts';
@@ -225,6 +226,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...FAIR_SCENARIOS,
   ...PUSH_SCENARIOS,
   ...MQTT_SCENARIOS,
+  ELECTION_SCENARIO,
   { name: 'upgrading', begin: beginUpgrade, cast: [], finish: async () => {} },
   REPLACEMENT_SCENARIO,
   {
