@@ -32,7 +32,7 @@ async function main(): Promise<number> {
       'skip-damaged': skips = false,
       ...values
     },
-  } = parseArgs({ options: { ...AUDIT_FLAGS, replaces: { type: 'string', multiple: true } } });
+  } = parseArgs({ options: AUDIT_FLAGS });
   if (help) {
     process.stdout.write(AUDIT_USAGE);
     return 0;
