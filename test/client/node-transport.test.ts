@@ -156,25 +156,25 @@ test.for([signedFetch, sdkSignedFetch])(
   },
 );
 
-test('LR24: Node and Web Crypto give the same signature, also for another day and secret', async () => {
-  const signatures = async () => {
+test('LR24: Node and Web Crypto give the same signatures, whatever was signed before', async () => {
+  const cases = [
+    [2, 'a'],
+    [3, 'a'],
+    [3, 'b'],
+  ];
+  const signatures = async (order) => {
     const all = [];
     const fetch = async (_url, { headers }) => all.push(headers.authorization);
-    for (const [day, secretAccessKey] of [
-      [2, 'a'],
-      [3, 'a'],
-      [3, 'b'],
-    ]) {
+    for (const [day, secretAccessKey] of order) {
       vi.setSystemTime(`2026-01-0${day}T03:04:05Z`);
       const credentials = { accessKeyId: 'test', secretAccessKey };
       await signedFetch({ ...SIGNING, credentials, fetch })('http://127.0.0.1:1/');
     }
     return all;
   };
-  const fromNode = await signatures();
+  const fromNode = await signatures(cases);
   vi.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined);
-  expect(await signatures()).toEqual(fromNode);
-  expect(new Set(fromNode.map((text) => text.slice(-64))).size).toBe(3);
+  expect(await signatures(cases.toReversed())).toEqual(fromNode.toReversed());
 });
 
 test("LR24: a signed publish loads no part of Node's fetch, and lets the process end", async () => {

@@ -44,6 +44,21 @@ test('CL8: an unused queue goes although its server crashes after every 20 secon
   expect([...kept.slice(0, 3), kept.at(-1)]).toEqual([true, true, true, false]);
 });
 
+test('CL8: a step back that is undone between two regular records ages no group', async () => {
+  const server = startServer(createMemoryTable());
+  const step = (ms) => server.clock.set(server.clock.nowMs() + ms);
+  const { stream_id } = await ok(server, 'PUT /v1/streams/s');
+  await server.clock.run(65_000);
+  step(-600 * MINUTE_MS);
+  await ok(server, 'PUT /v1/streams/s/groups/g', { inactive_after: '1h' });
+  await server.clock.run(2_000);
+  step(600 * MINUTE_MS);
+  await server.clock.run(2_000);
+
+  const [{ inactiveAtMs }] = await server.components.groups.holders(stream_id);
+  expect(inactiveAtMs).toBeGreaterThan(server.clock.nowMs() + 59 * MINUTE_MS);
+});
+
 test('CL8: time in which a server cannot reach its table is downtime', async () => {
   let isCut = false;
   const server = startServer(

@@ -75,7 +75,8 @@ test('a segment is sealed for each 64 MiB, or for each day', () => {
     const { writeUnits } = monthlyUnits(workload, volumeOf(workload));
     // Removal runs hourly, so daily segments are removed one at a time.
     const removals = index === 0 ? 730 : (10 * 730) / 24;
-    const passes = removals * removalPass.writeUnits;
+    const runs = 730 * 60 * OPERATION_UNITS.recordUptime.writeUnits;
+    const passes = removals * removalPass.writeUnits + runs;
     return Math.round((writeUnits - writesOfPublishes(workload) - passes) / perSegment);
   });
 

@@ -4,6 +4,7 @@ import { COMMIT_MUTATIONS } from './commit-mutations.ts';
 import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
 import { CRASH_MUTATIONS } from './crash-mutations.ts';
 import { DELAY_MUTATIONS } from './delay-mutations.ts';
+import { DOWNTIME_MUTATIONS } from './downtime-mutations.ts';
 import { DRAFT_MUTATIONS } from './draft-mutations.ts';
 import { DROP_MUTATIONS } from './drop-mutations.ts';
 import { EXPIRY_MUTATIONS } from './expiry-mutations.ts';
@@ -47,6 +48,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...DRAFT_MUTATIONS,
   ...KEY_INDEX_MUTATIONS,
   ...EXPIRY_MUTATIONS,
+  ...DOWNTIME_MUTATIONS,
   ...PARTITION_CHANGE_MUTATIONS,
   ...RESTORE_MUTATIONS,
   ...EXPRESS_MUTATIONS,

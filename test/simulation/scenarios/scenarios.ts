@@ -23,6 +23,7 @@ import {
 import { acknowledge, changeConsumerLimit } from './consume.ts';
 import { CONSUMER_SCENARIOS } from './consumer-scenarios.ts';
 import { DELAY_SCENARIOS } from './delay-scenarios.ts';
+import { DOWNTIME_SCENARIO } from './downtime-scenario.ts';
 import { DRAFT_SCENARIOS } from './draft-scenarios.ts';
 import { ELECTION_SCENARIO } from './election-scenario.ts';
 import { EXPIRY_SCENARIO } from './expiry-scenario.ts';
@@ -203,6 +204,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...DRAFT_SCENARIOS,
   ...KEY_INDEX_SCENARIOS,
   EXPIRY_SCENARIO,
+  DOWNTIME_SCENARIO,
   PARTITION_CHANGE_SCENARIO,
   RESTORE_SCENARIO,
   ...EXPRESS_SCENARIOS,
