@@ -13,12 +13,12 @@ import { WakeFlags } from './delayed/wake-deliverer.ts';
 import { createAwsExchanges } from './exchanges/aws-exchanges.ts';
 import { createAwsGroups } from './groups/aws-groups.ts';
 import { createAwsMaintenance } from './maintenance/aws-maintenance.ts';
-import { createAwsMqttItems } from './mqtt/aws-mqtt-items.ts';
 import { createAwsPolicies } from './policies/aws-policies.ts';
 import { createAwsPush } from './push/aws-push.ts';
 import { createDirectReads } from './read/plan-direct-reads.ts';
 import type { StreamVersions } from './read/polling-waker.ts';
 import { createAwsSchedules } from './schedules/aws-schedules.ts';
+import { createAwsSmallItems } from './small-items/aws-small-items.ts';
 import { createAwsCatalog } from './streams/aws-catalog.ts';
 import { createAwsLog } from './streams/aws-log.ts';
 import { createAwsSuperStreams } from './super-streams/aws-super-streams.ts';
@@ -44,7 +44,7 @@ export function createAwsStore(options: AwsStoreOptions): AwsStore {
     groups: createAwsGroups(context),
     push: createAwsPush(context),
     policies: createAwsPolicies(context),
-    mqtt: createAwsMqttItems(context),
+    smallItems: createAwsSmallItems(context),
     layout: context.layout,
     uptime: context.uptime,
     timers: createAwsTimers(context, wakeFlags),

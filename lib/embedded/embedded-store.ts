@@ -19,7 +19,6 @@ import { LeftoverFiles } from './maintenance/leftover-files.ts';
 import { createMaintenance, type PackingDependencies } from './maintenance/store-maintenance.ts';
 import { Sweeper } from './maintenance/sweeper.ts';
 import { UptimeTable } from './maintenance/uptime-table.ts';
-import { MqttTable } from './mqtt/mqtt-table.ts';
 import { loadPolicies } from './policies/policy-table.ts';
 import { IdempotencyKeyTable } from './publish/idempotency-key-table.ts';
 import { PushTable, WakeUps } from './push/embedded-push.ts';
@@ -31,6 +30,7 @@ import { createInlinePacker, createThreadPacker, type Packer } from './segments/
 import { SegmentFiles } from './segments/segment-files.ts';
 import { PIECE_BYTES, SegmentPacker } from './segments/segment-packer.ts';
 import { PACK_BYTES_MIN } from './segments/segment-table.ts';
+import { SmallItemTable } from './small-items/small-item-table.ts';
 import { openDatabase, openReadOnly } from './sqlite/database.ts';
 import { Ballast, createSpaceCheck, diskSpace, requireSpace } from './sqlite/disk-space.ts';
 import { type FolderLock, lockFolder } from './sqlite/folder-lock.ts';
@@ -278,7 +278,7 @@ function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedSto
       exchanges: new ExchangeReader(reading),
       superStreams: new SuperStreamTable(reading),
       loadPolicies: () => loadPolicies(reading),
-      mqtt: new MqttTable(reading),
+      smallItems: new SmallItemTable(reading),
       schedules: new ScheduleTable(reading),
       delayed: new DelayedTable(reading),
       groups: new GroupTable(reading),

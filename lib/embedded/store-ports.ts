@@ -7,9 +7,9 @@ import type { Consumers } from '../ports/consumers.ts';
 import type { Exchanges } from '../ports/exchanges.ts';
 import { UNSHARED_LAYOUT } from '../ports/layout.ts';
 import type { Append, LogStore } from '../ports/log-store.ts';
-import type { ItemSwap, MqttItems } from '../ports/mqtt-items.ts';
 import type { StoredPolicies } from '../ports/policies.ts';
 import type { Schedules, ScheduleWrite } from '../ports/schedules.ts';
+import type { ItemSwap, SmallItems } from '../ports/small-items.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
 import type { SuperStreams } from '../ports/super-streams.ts';
 import type { Timers } from '../ports/timers.ts';
@@ -20,12 +20,12 @@ import type { ExchangeReader } from './exchanges/exchange-reader.ts';
 import type { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { createGroups } from './groups/groups.ts';
 import type { FolderUptime } from './maintenance/folder-uptime.ts';
-import type { MqttTable } from './mqtt/mqtt-table.ts';
 import type { IdempotencyKeyTable } from './publish/idempotency-key-table.ts';
 import { createPush, type PushDependencies } from './push/embedded-push.ts';
 import type { ScheduleTable } from './schedules/schedule-table.ts';
 import { Guard } from './shared/guard.ts';
 import { SaveQueue } from './shared/save-queue.ts';
+import type { SmallItemTable } from './small-items/small-item-table.ts';
 import type { LogReader } from './streams/log-reader.ts';
 import type { SuperStreamTable } from './super-streams/super-stream-table.ts';
 import { createSharedSync, type SharedSync } from './writer/shared-sync.ts';
@@ -41,7 +41,7 @@ export interface StorePortsDependencies extends PushDependencies {
   readonly groups: GroupTable;
   readonly holders: GroupHolders;
   readonly uptime: FolderUptime;
-  readonly mqtt: MqttTable;
+  readonly smallItems: SmallItemTable;
   readonly writer: StoreWriter;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly closing: AbortSignal;
@@ -64,7 +64,7 @@ export function createStorePorts(dependencies: StorePortsDependencies): StorePor
     schedules: schedulesOf(dependencies, guard),
     groups: createGroups(dependencies, guard, sync),
     push: createPush(dependencies, guard),
-    mqtt: mqttOf(dependencies, guard),
+    smallItems: smallItemsOf(dependencies, guard),
     layout: UNSHARED_LAYOUT,
     uptime: {
       load: () => guard.read(() => dependencies.uptime.current()),
@@ -183,14 +183,14 @@ function consumersOf({ reader, writer }: StorePortsDependencies, guard: Guard): 
   };
 }
 
-function mqttOf({ mqtt, writer }: StorePortsDependencies, guard: Guard): MqttItems {
+function smallItemsOf({ smallItems, writer }: StorePortsDependencies, guard: Guard): SmallItems {
   const swaps = new SaveQueue<ItemSwap, boolean>((some) =>
-    guard.write(() => writer.call('swapMqttItems', some)),
+    guard.write(() => writer.call('swapSmallItems', some)),
   );
   return {
-    load: (kind, key) => guard.read(() => mqtt.load(kind, key)),
+    load: (kind, key) => guard.read(() => smallItems.load(kind, key)),
     swap: (swap) => swaps.submit(swap),
-    list: (kind, query) => guard.read(() => mqtt.list(kind, query)),
+    list: (kind, query) => guard.read(() => smallItems.list(kind, query)),
   };
 }
 

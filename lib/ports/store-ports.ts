@@ -8,11 +8,11 @@ import type { Groups } from './groups.ts';
 import type { Layout } from './layout.ts';
 import type { LogStore } from './log-store.ts';
 import type { Meter } from './meter.ts';
-import type { MqttItems } from './mqtt-items.ts';
 import type { Policies } from './policies.ts';
 import type { Push } from './push.ts';
 import type { Random } from './random.ts';
 import type { Schedules } from './schedules.ts';
+import type { SmallItems } from './small-items.ts';
 import type { SuperStreams } from './super-streams.ts';
 import type { Telemetry } from './telemetry.ts';
 import type { Timers } from './timers.ts';
@@ -29,7 +29,7 @@ export interface StorePorts {
   readonly groups: Groups;
   readonly push: Push;
   readonly policies: Policies;
-  readonly mqtt: MqttItems;
+  readonly smallItems: SmallItems;
   readonly layout: Layout;
   readonly uptime: UptimeStore;
   /** Rejects while the disk fails every write. Absent from a store without a disk. */

@@ -52,7 +52,7 @@ export function createComponents(dependencies: ComponentDependencies): Component
     pushCaller: dependencies.pushCaller,
     pushAlarm: new DueAlarm(clock),
     policies: store.policies,
-    mqtt: store.mqtt,
+    smallItems: store.smallItems,
     schedules: store.schedules,
     scheduleAlarm: new DueAlarm(clock),
     layout: store.layout,

@@ -43,7 +43,8 @@ const KINDS = {
   'MQTT client': {
     row: ['mqtt_item', 'value', "key = 'bad' AND kind = 'client'"],
     item: [/^mqtt.client.* bad$/, 'd'],
-    remove: (api) => api.components.mqtt.swap({ kind: 'client', key: 'bad', expected: 'tag' }),
+    remove: (api) =>
+      api.components.smallItems.swap({ kind: 'client', key: 'bad', expected: 'tag' }),
   },
   'retained message': {
     row: ['mqtt_item', 'value', "key = 'bad' AND kind = 'retained'"],
@@ -156,7 +157,7 @@ async function fill(api, { count, hasRow }) {
     await ok(api, `POST /v1/exchanges/${name}/messages`, { messages });
     await retain(api, name, 'on');
     const next = { tag: 'tag', value: Buffer.from(JSON.stringify(newRecord(false))) };
-    await api.components.mqtt.swap({ kind: 'client', key: name, next });
+    await api.components.smallItems.swap({ kind: 'client', key: name, next });
   }
   await ok(api, 'PUT /v1/super-streams/wide', { partitions: 1 });
   await api.components.policies.save({ policies: [] }, 0);

@@ -16,7 +16,7 @@ export const STORES = ['embedded', 'aws'];
 export async function startServer(api, options = {}) {
   const state = { isCut: false, calls: [] };
   const store = { ...api.components };
-  for (const name of ['log', 'catalog', 'consumers', 'groups', 'mqtt'])
+  for (const name of ['log', 'catalog', 'consumers', 'groups', 'smallItems'])
     store[name] = new Proxy(store[name], {
       get:
         (port, key) =>

@@ -30,7 +30,7 @@ describe.each(STORES)('%s', (store) => {
         reason: expect.stringContaining(text),
       })),
     );
-    expect(server.calls.filter((call) => call === 'mqtt.swap').length).toBeLessThan(50);
+    expect(server.calls.filter((call) => call === 'smallItems.swap').length).toBeLessThan(50);
     const resumed = await (await startServer(api)).resume('hub');
     await resumed.publish(filters[0], 'x');
     const [retained, live] = await resumed.take(2);
@@ -61,7 +61,9 @@ test('MT20: what an older server would misread waits for the upgrade', async () 
     return [
       (await server.connect5('new')).reasonCode,
       (await hub.subscribe(numbers(101))).at(-1),
-      Buffer.from((await api.components.mqtt.load('client', 'hub')).value).includes('no_local'),
+      Buffer.from((await api.components.smallItems.load('client', 'hub')).value).includes(
+        'no_local',
+      ),
       await hub.publish('t', [Buffer.alloc(300_000)], { retain: true }),
     ];
   };

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { createAwsMqttItems } from '../../lib/aws/mqtt/aws-mqtt-items.ts';
+import { createAwsSmallItems } from '../../lib/aws/small-items/aws-small-items.ts';
 import { parseConfig } from '../../lib/config/server-config.ts';
 import { createSystemRandom } from '../../lib/process/system-random.ts';
 import { numbers } from '../amqp/broker.ts';
@@ -14,7 +14,7 @@ describe.each(STORES)('%s', (store) => {
   function open() {
     const api = createApi({ store });
     onTestFinished(() => api.close());
-    return api.components.mqtt;
+    return api.components.smallItems;
   }
 
   test.each([{}, { a: 500_000 }, { a: 800_000, b: 500_000 }])(
@@ -67,7 +67,7 @@ test('MT20: the table deflates and splits items from layout 8 on, and leaves no 
     [8, 400_000, 'n', 2],
     [8, 20_000, 'z', 0],
   ]) {
-    const items = createAwsMqttItems({
+    const items = createAwsSmallItems({
       table,
       random: createSystemRandom(),
       layout: { writable: (needed) => needed <= at },

@@ -47,21 +47,21 @@ describe.each(STORES)('%s', (store) => {
 
   test('FD6: a damaged session keeps its queue, and ends when that is deleted', async () => {
     const { api, server, device, app } = await started();
-    const { mqtt } = api.components;
+    const { smallItems } = api.components;
     await device.leave();
     await app.publish('t', 'a');
     await server.close();
     const next = { tag: 'damaged', value: Buffer.from('{}') };
     for (const key of ['d', 'queueless'])
-      await mqtt.swap({
+      await smallItems.swap({
         kind: 'client',
         key,
-        expected: (await mqtt.load('client', key))?.tag,
+        expected: (await smallItems.load('client', key))?.tag,
         next,
       });
 
     const restarted = await startServer(api);
-    expect(await mqtt.load('client', 'queueless')).toBeUndefined();
+    expect(await smallItems.load('client', 'queueless')).toBeUndefined();
     expect((await restarted.resume('d')).returnCode).not.toBe(0);
     expect(api.errors[0].error.message).toContain('delete its queue "mqtt.d"');
     await ok(api, 'DELETE /v1/queues/mqtt.d');

@@ -233,8 +233,8 @@ describe('several servers', () => {
     const other = await startServer(api);
     other.calls.length = 0;
     const second = await other.resume('d');
-    const writes = other.calls.filter((call) => /saveSettings|mqtt.swap/.test(call));
-    expect(writes.slice(0, 2)).toEqual(['catalog.saveSettings', 'mqtt.swap']);
+    const writes = other.calls.filter((call) => /saveSettings|smallItems.swap/.test(call));
+    expect(writes.slice(0, 2)).toEqual(['catalog.saveSettings', 'smallItems.swap']);
     await first.closed;
     await server.close();
     await passSeconds(api, 11);
@@ -399,7 +399,7 @@ test('MT26 MT28: neither a group nor a drop is stored before layout 9', async ()
     await client.publish('x'.repeat(256), 'x', { qos: 0 });
     const [granted] = await client.subscribe(SHARED);
     await server.close();
-    const stored = await api.components.mqtt.load('dropped', 'recent');
+    const stored = await api.components.smallItems.load('dropped', 'recent');
     return [
       client.properties.sharedSubscriptionAvailable,
       granted,

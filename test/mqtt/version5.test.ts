@@ -263,7 +263,7 @@ describe.each(STORES)('%s', (store) => {
         { topic: '60', properties: { messageExpiryInterval: 56 } },
       ]);
     await until(async () =>
-      expect(await api.components.mqtt.load('retained', '3')).toBeUndefined(),
+      expect(await api.components.smallItems.load('retained', '3')).toBeUndefined(),
     );
   });
 

@@ -18,8 +18,8 @@ export const SMALL_LIMITS: readonly Patch[] = [
   limit('aws/publish/publisher-side.ts', 'EVICTED_MAX', ['64', '2']),
   limit('aws/publish/fence-ulid.ts', 'CANCELLED_MAX', ['8', '2']),
   limit('aws/shared/table-key.ts', 'MARKER_SHARDS', ['16', '1']),
-  limit('aws/mqtt/aws-mqtt-items.ts', 'PLAIN_BYTES_MAX', ['16_000', '1_000']),
-  limit('aws/mqtt/aws-mqtt-items.ts', 'PART_BYTES', ['350_000', '1_500']),
+  limit('aws/small-items/aws-small-items.ts', 'PLAIN_BYTES_MAX', ['16_000', '1_000']),
+  limit('aws/small-items/aws-small-items.ts', 'PART_BYTES', ['350_000', '1_500']),
   limit('services/mqtt/shared-group.ts', 'LINGER_MS', ['60_000', '1_000']),
   limit('services/mqtt/outbox.ts', 'SPILL_BYTES', ['MIB', '500']),
   // A segment then has several pieces of several blocks each, and some end inside an index item.

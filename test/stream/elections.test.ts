@@ -6,7 +6,7 @@ import { passSeconds, runningApi, until } from '../amqp/broker.ts';
 import { startListener, test, withStream } from './client.ts';
 
 const SINGLE = { 'single-active-consumer': 'true', name: 'g' };
-const records = async ({ components }) => (await components.mqtt.list('election', {})).items;
+const records = async ({ components }) => (await components.smallItems.list('election', {})).items;
 
 async function expectUpdate(client, isActive) {
   const update = await client.update();
@@ -52,7 +52,7 @@ async function twoServers() {
     throw new StoreError('unreachable', { kind: 'unavailable', sideEffects: 'none' });
   };
   const components = { ...api.components };
-  for (const name of ['consumers', 'mqtt'])
+  for (const name of ['consumers', 'smallItems'])
     components[name] = new Proxy(components[name], {
       get: (port, key) => (link.isCut ? fail : port[key]),
     });
@@ -118,7 +118,7 @@ base(
   'RS13: members restore a damaged record, and a sweep deletes one of an ended run',
   async () => {
     const { api, first } = await twoServers();
-    const { mqtt: small } = api.components;
+    const { smallItems: small } = api.components;
     const [{ key, tag, value }] = await records(api);
     const write = (name, expected, text) =>
       small.swap({
@@ -140,7 +140,7 @@ base('RS13: a full group refuses another member', async () => {
   const presence = { run: 'own', isValid: true, isAlive: async () => true };
   const members = Array.from({ length: MEMBERS_MAX }, (_, id) => ({ id: `${id}`, run: 'other' }));
   const next = { tag: 't', value: Buffer.from(JSON.stringify({ members })) };
-  await api.components.mqtt.swap({ kind: 'election', key: 's/g', next });
+  await api.components.smallItems.swap({ kind: 'election', key: 's/g', next });
   const joining = new Elections({ ...api.http, presence }).join({ streamId: 's', name: 'g' });
   await expect(joining).rejects.toThrow('at most 1000 consumers');
 });

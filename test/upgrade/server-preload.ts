@@ -25,7 +25,7 @@ registerHooks({
   load(url, context, next) {
     if (url.endsWith('/create-aws.ts')) return { format: 'module', source, shortCircuit: true };
     const loaded = next(url, context);
-    if (!url.endsWith('/aws-mqtt-items.ts')) return loaded;
+    if (!url.endsWith('/aws-small-items.ts')) return loaded;
     // Readers accept parts of any size, and small ones keep the fixture small.
     return {
       ...loaded,

@@ -4,7 +4,8 @@ import { lanesInUse } from '../../core/groups/plan-lanes.ts';
 import { isDamaged } from '../../core/schedules/schedule.ts';
 import { decodePushStatus } from '../../format/push-status.ts';
 import { type AuditWatcher, damagedRecord, type RecordKind } from '../../ports/audit.ts';
-import { isIntact, type MqttItems } from '../../ports/mqtt-items.ts';
+import { isIntact } from '../../ports/mqtt-items.ts';
+import type { SmallItems } from '../../ports/small-items.ts';
 import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { decodeExchange, listedName } from '../exchanges/exchange-item.ts';
@@ -12,7 +13,6 @@ import { decodeGroupItem } from '../groups/group-item.ts';
 import { decodeHot } from '../groups/hot-item.ts';
 import { loadLaneStates } from '../groups/lane-item.ts';
 import { decodeRowItem } from '../groups/row-item.ts';
-import { createAwsMqttItems } from '../mqtt/aws-mqtt-items.ts';
 import { createAwsPolicies } from '../policies/aws-policies.ts';
 import { createAwsSchedules, STATES as SCHEDULES } from '../schedules/aws-schedules.ts';
 import { textIn, textOf } from '../shared/attribute.ts';
@@ -27,6 +27,7 @@ import {
   SUPER_STREAMS,
 } from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
+import { createAwsSmallItems } from '../small-items/aws-small-items.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { decodeSuperStream } from '../super-streams/super-stream-item.ts';
 
@@ -61,18 +62,18 @@ export async function auditRecords(
   });
   const policies = await createAwsPolicies(context).load().catch(ignoreCorrupt);
   if (!policies) watcher.found(damagedRecord('document', 'policies'));
-  await auditMqtt(createAwsMqttItems(context), watcher, signal);
+  await auditMqtt(createAwsSmallItems(context), watcher, signal);
 }
 
 async function auditMqtt(
-  mqtt: MqttItems,
+  smallItems: SmallItems,
   watcher: AuditWatcher,
   signal: AbortSignal,
 ): Promise<void> {
   for (const kind of ['client', 'retained'] as const) {
     let page: string | undefined;
     do {
-      const { items, next } = await mqtt.list(kind, { page });
+      const { items, next } = await smallItems.list(kind, { page });
       for (const { key, value } of items)
         if (!isIntact(kind, value)) watcher.found(damagedRecord(`MQTT ${kind}`, key));
       page = next;

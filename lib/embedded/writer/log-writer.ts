@@ -16,12 +16,12 @@ import { ExchangeWriter } from '../exchanges/exchange-writer.ts';
 import { RecordWriter } from '../exchanges/record-writer.ts';
 import { type GroupSave, GroupWriter } from '../groups/group-writer.ts';
 import { type RemovalOptions, RemovalQueue } from '../maintenance/removal-queue.ts';
-import { MqttTable } from '../mqtt/mqtt-table.ts';
 import { savePolicies } from '../policies/policy-table.ts';
 import { CommitWriter, type CommitWriterDependencies } from '../publish/commit-writer.ts';
 import { ScheduleTable } from '../schedules/schedule-table.ts';
 import { PackedSegments } from '../segments/packed-segment.ts';
 import { SegmentRetention } from '../segments/segment-retention.ts';
+import { SmallItemTable } from '../small-items/small-item-table.ts';
 import { releaseFreePages } from '../sqlite/disk-space.ts';
 import { FORMAT_VERSION } from '../sqlite/schema.ts';
 import { transact } from '../sqlite/transaction.ts';
@@ -68,7 +68,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
   );
   const { changeGroupsIn, ...groups } = methodsOf(new GroupWriter(database, removals));
   const delayed = new DelayedRows(database);
-  const mqtt = new MqttTable(database);
+  const smallItems = new SmallItemTable(database);
   const schedules = new ScheduleTable(database);
   const delay = (message: DueMessage) => {
     const place = delayPlace(message.target);
@@ -91,7 +91,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     },
     ...methodsOf(new SuperStreamWriter(database, { removeStream })),
     savePolicies: savePolicies.bind(undefined, database),
-    swapMqttItems: mqtt.swap.bind(mqtt),
+    swapSmallItems: smallItems.swap.bind(smallItems),
     dropScheduleWake: (wake: ScheduleWake) => transact(database, () => schedules.dropWake(wake)),
     saveSchedules: (writes: readonly ScheduleWrite[]) => {
       const added = writes.flatMap(

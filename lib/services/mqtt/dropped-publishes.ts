@@ -7,7 +7,7 @@ import {
   recentDrops,
 } from '../../core/mqtt/dropped-publishes.ts';
 import { decodeJson } from '../../core/stored-json.ts';
-import type { MqttItem } from '../../ports/mqtt-items.ts';
+import type { SmallItem } from '../../ports/small-items.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Components } from '../components.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
@@ -24,12 +24,15 @@ interface Dependencies {
 }
 
 /** A damaged item counts as empty, and the next drop replaces it. */
-function dropsOf(item: MqttItem | undefined): readonly DroppedPublish[] {
+function dropsOf(item: SmallItem | undefined): readonly DroppedPublish[] {
   return decodeJson(item && Buffer.from(item.value).toString(), isDropRecord)?.drops ?? [];
 }
 
-export async function loadDroppedPublishes({ mqtt, clock }: Components): Promise<DroppedPublish[]> {
-  return recentDrops(dropsOf(await mqtt.load('dropped', KEY)), clock.nowMs());
+export async function loadDroppedPublishes({
+  smallItems,
+  clock,
+}: Components): Promise<DroppedPublish[]> {
+  return recentDrops(dropsOf(await smallItems.load('dropped', KEY)), clock.nowMs());
 }
 
 export class DropReporter {
@@ -85,14 +88,15 @@ export class DropReporter {
   }
 
   async #save(): Promise<void> {
-    const { mqtt, layout, clock, random } = this.#dependencies.components;
+    const { smallItems, layout, clock, random } = this.#dependencies.components;
     if (await layout.writable(LAYOUT_OF.mqttDrops))
       await retryOnConflict('dropped publishes', async () => {
-        const item = await mqtt.load('dropped', KEY);
+        const item = await smallItems.load('dropped', KEY);
         const drops = recentDrops([...this.#unsaved, ...dropsOf(item)], clock.nowMs());
         const next = { tag: random.hex128(), value: Buffer.from(JSON.stringify({ drops })) };
         return (
-          (await mqtt.swap({ kind: 'dropped', key: KEY, expected: item?.tag, next })) || undefined
+          (await smallItems.swap({ kind: 'dropped', key: KEY, expected: item?.tag, next })) ||
+          undefined
         );
       });
     this.#unsaved = [];

@@ -3,7 +3,8 @@ import { type ConsumerName, offset } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import { NO_OWNER } from '../../core/mqtt/client-record.ts';
 import type { Share } from '../../core/mqtt/shared-subscription.ts';
-import { decodeClient, type MqttItem } from '../../ports/mqtt-items.ts';
+import { decodeClient } from '../../ports/mqtt-items.ts';
+import type { SmallItem } from '../../ports/small-items.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import { coalesce } from '../subscriptions/consumer.ts';
 import type { Presence } from '../subscriptions/presence.ts';
@@ -204,7 +205,7 @@ export class Hub {
   /** Returns whether it adopted every session without a live owner. */
   async #adoptAll(isAlive: (run: string) => Promise<boolean>): Promise<boolean> {
     let isComplete = true;
-    const adopt = async ({ key, value }: MqttItem) => {
+    const adopt = async ({ key, value }: SmallItem) => {
       const record = decodeClient(value);
       try {
         if (!record || !(await isAlive(record.owner)))
@@ -217,7 +218,9 @@ export class Hub {
     };
     let page: string | undefined;
     do {
-      const { items, next } = await this.#dependencies.components.mqtt.list('client', { page });
+      const { items, next } = await this.#dependencies.components.smallItems.list('client', {
+        page,
+      });
       for (let at = 0; at < items.length; at += ADOPTIONS_MAX) {
         if (this.#stopping.signal.aborted) return false;
         await Promise.all(items.slice(at, at + ADOPTIONS_MAX).map(adopt));

@@ -2,7 +2,8 @@
 import { unattendedDeaths } from '../../core/dead-letters/deaths.ts';
 import type { Qos, Will } from '../../core/mqtt/client-record.ts';
 import { FilterTrie, isTopic, rangeOf, swapSeparators } from '../../core/mqtt/topics.ts';
-import { isIntact, type MqttItem, RECORD_AT, WITH_RECORD } from '../../ports/mqtt-items.ts';
+import { isIntact, RECORD_AT, WITH_RECORD } from '../../ports/mqtt-items.ts';
+import type { SmallItem } from '../../ports/small-items.ts';
 import { scanFields } from '../../wire/json-text.ts';
 import { encodeRecords, type WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
@@ -197,7 +198,7 @@ function toRetained({ qos, payload, record }: Message, nowMs: number): Uint8Arra
   return Buffer.concat([head, encodeRecords([record])]);
 }
 
-function fromRetained({ key: topic, value }: MqttItem): Message {
+function fromRetained({ key: topic, value }: SmallItem): Message {
   if (value[0] !== WITH_RECORD)
     return { topic, payload: value.subarray(1), qos: value[0] ? 1 : 0, retain: true };
   const timeMs = new DataView(value.buffer, value.byteOffset).getFloat64(1);
@@ -209,7 +210,7 @@ function fromRetained({ key: topic, value }: MqttItem): Message {
  * An empty payload deletes the topic's message.
  */
 export async function saveRetained(
-  { mqtt, random, clock }: Components,
+  { smallItems, random, clock }: Components,
   messages: readonly Message[],
   topics: KeyedMutex,
 ): Promise<void> {
@@ -217,10 +218,10 @@ export async function saveRetained(
   await inWaves([...latest], ([key, message]) =>
     topics.run(key, () =>
       retryOnConflict('retained message', async () => {
-        const expected = (await mqtt.load('retained', key))?.tag;
+        const expected = (await smallItems.load('retained', key))?.tag;
         const value = toRetained(message, clock.nowMs());
         const next = message.payload.length > 0 ? { tag: random.hex128(), value } : undefined;
-        return (await mqtt.swap({ kind: 'retained', key, expected, next })) || undefined;
+        return (await smallItems.swap({ kind: 'retained', key, expected, next })) || undefined;
       }),
     ),
   );
@@ -228,7 +229,7 @@ export async function saveRetained(
 
 /** Yields a page at a time, and deletes the expired messages that it finds. Passes over damaged ones. */
 export async function* readRetained(
-  { mqtt, clock }: Components,
+  { smallItems, clock }: Components,
   filter: string,
 ): AsyncGenerator<Message[]> {
   const trie = new FilterTrie<true, true>();
@@ -236,7 +237,11 @@ export async function* readRetained(
   const isWanted = (key: string) => trie.match(key).length > 0;
   let page: string | undefined;
   do {
-    const { items, next } = await mqtt.list('retained', { range: rangeOf(filter), isWanted, page });
+    const { items, next } = await smallItems.list('retained', {
+      range: rangeOf(filter),
+      isWanted,
+      page,
+    });
     const found = items
       .filter(({ key, value }) => isWanted(key) && isIntact('retained', value))
       .map((item) => ({ ...item, message: fromRetained(item) }));
@@ -245,7 +250,7 @@ export async function* readRetained(
     );
     yield live.map(({ message }) => message);
     await inWaves(expired, ({ key, tag }) =>
-      mqtt.swap({ kind: 'retained', key, expected: tag, next: undefined }),
+      smallItems.swap({ kind: 'retained', key, expected: tag, next: undefined }),
     );
     page = next;
   } while (page !== undefined);

@@ -7,7 +7,8 @@ import type { ConsumerName } from '../../core/log/ids.ts';
 import { type ClientRecord, newRecord } from '../../core/mqtt/client-record.ts';
 import { isShared } from '../../core/mqtt/shared-subscription.ts';
 import { quote } from '../../core/quote.ts';
-import { decodeClient, type MqttItem } from '../../ports/mqtt-items.ts';
+import { decodeClient } from '../../ports/mqtt-items.ts';
+import type { SmallItem } from '../../ports/small-items.ts';
 import { corruptError, StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { isMissing, LogError } from '../shared/log-error.ts';
@@ -100,7 +101,7 @@ export class OwnedSessions {
 
   /** Forgets the session if its record has changed. A damaged record without a queue counts as that of an ended connection. */
   async load(id: string): Promise<Stored | undefined> {
-    const item = await this.#components.mqtt.load('client', id);
+    const item = await this.#components.smallItems.load('client', id);
     const local = this.#byId.get(id);
     if (local && local.tag !== item?.tag) this.forget(local, TAKEN_OVER);
     if (item === undefined) return undefined;
@@ -277,13 +278,13 @@ export class OwnedSessions {
   /** Repeats the write until its outcome is known, because the run must know which records name it. */
   async #swap(
     { id: key, tag: expected }: Session,
-    next: Omit<MqttItem, 'key'> | undefined,
+    next: Omit<SmallItem, 'key'> | undefined,
   ): Promise<boolean> {
     const { signal } = this.#dependencies;
     for (let isInDoubt = false; ; isInDoubt = true) {
       if (signal.aborted) throw new LogError('the server is stopping', { code: 'unavailable' });
       try {
-        return await this.#components.mqtt.swap({ kind: 'client', key, expected, next });
+        return await this.#components.smallItems.swap({ kind: 'client', key, expected, next });
       } catch (error) {
         if (!isInDoubt && error instanceof StoreError && error.sideEffects === 'none') throw error;
         await this.#components.clock.wait(RETRY_MS, signal);

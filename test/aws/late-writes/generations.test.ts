@@ -116,16 +116,16 @@ describe('a write that cannot be settled', () => {
 
   test.each(['retained', 'client'])('T20: restores no deleted MQTT %s item', async (kind) => {
     const fleet = createFleet();
-    const { mqtt } = fleet.instance().components;
+    const { smallItems } = fleet.instance().components;
     const creation = (tag) => ({ kind, key: 'door', next: { tag, value: Uint8Array.of(1) } });
     const held = fleet.holding(() => true, { isFatal: true });
 
-    await mqtt.swap(creation('a'));
-    await expect(fleet.instance(held).components.mqtt.swap(creation('b'))).rejects.toThrow();
-    await mqtt.swap({ kind, key: 'door', expected: 'a' });
+    await smallItems.swap(creation('a'));
+    await expect(fleet.instance(held).components.smallItems.swap(creation('b'))).rejects.toThrow();
+    await smallItems.swap({ kind, key: 'door', expected: 'a' });
     await held.land();
 
-    expect(await mqtt.load(kind, 'door')).toBeUndefined();
+    expect(await smallItems.load(kind, 'door')).toBeUndefined();
   });
 });
 

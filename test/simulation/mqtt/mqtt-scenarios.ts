@@ -123,9 +123,9 @@ function bytesFor(tag: string): Buffer {
 async function replaceLarge(stage: MqttStage): Promise<void> {
   const server = stage.anyServer();
   if (!server) return;
-  const { mqtt } = server.components;
+  const { smallItems } = server.components;
   const read = await stage.on(server, () =>
-    mqtt.load('retained', 'large').then((item) => ({ ...item })),
+    smallItems.load('retained', 'large').then((item) => ({ ...item })),
   );
   if (!read) return;
   const [expected, tag] = [read.tag, `${stage.newNumber()}`];
@@ -135,7 +135,7 @@ async function replaceLarge(stage: MqttStage): Promise<void> {
     () => `${expected} is torn`,
   );
   const swap = { kind: 'retained', key: 'large', expected, next: { tag, value: bytesFor(tag) } };
-  if (!(await stage.on(server, () => mqtt.swap(swap)))) return;
+  if (!(await stage.on(server, () => smallItems.swap(swap)))) return;
   demand(!stage.replaced.has(expected), 'RETAINED_LOST', () => `${expected} was replaced twice`);
   stage.replaced.add(expected);
 }

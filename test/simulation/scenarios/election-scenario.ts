@@ -110,7 +110,7 @@ async function finish(stage: ElectionStage): Promise<void> {
     for (const member of [first, second]) member?.close();
     await stage.join(servers[1], 'abandoned', LONG_MS);
     servers[1].process.crash();
-    const list = () => servers[0].components.mqtt.list('election', {});
+    const list = () => servers[0].components.smallItems.list('election', {});
     await eventually(
       'RECORD_LEAKED',
       async () => (await stage.on(servers[0], list, LONG_MS))?.items.length === 0,

@@ -1,4 +1,4 @@
-/** The MqttItems port. An item has g its tag, and d its value, z its deflated value or n the number of its parts (PROTOCOL R29). */
+/** The SmallItems port. An item has g its tag, and d its value, z its deflated value or n the number of its parts (PROTOCOL R29). */
 
 import { createHash } from 'node:crypto';
 import { deflateSync, inflateSync } from 'node:zlib';
@@ -9,9 +9,9 @@ import type {
   ItemQuery,
   ItemSwap,
   ItemVersion,
-  MqttItem,
-  MqttItems,
-} from '../../ports/mqtt-items.ts';
+  SmallItem,
+  SmallItems,
+} from '../../ports/small-items.ts';
 import type { AwsContext } from '../aws-context.ts';
 import {
   bytesOf,
@@ -32,6 +32,7 @@ const PAGE_BYTES = 1024 * 1024;
 /** Every connect writes a client record. Retained messages share a partition, so that a filter is one query. */
 const SHARDS = { client: 16, retained: 1, dropped: 1, election: 1 };
 
+/** The prefix is that of MQTT, the first user of these items. */
 function partitionOf(kind: ItemKind, shard: number): string {
   return `mqtt.${kind}.${shard}`;
 }
@@ -64,7 +65,7 @@ function emptyIfDamaged(decode: () => Uint8Array): Uint8Array {
 }
 
 /** An item with parts is read again with them, so the result can be newer, or gone. */
-async function assemble(table: Table, head: Item | undefined): Promise<MqttItem | undefined> {
+async function assemble(table: Table, head: Item | undefined): Promise<SmallItem | undefined> {
   if (!head) return undefined;
   const key = { k: textOf(head, 'k'), s: textOf(head, 's') };
   const named = { key: key.s, tag: textOf(head, 'g') };
@@ -147,7 +148,7 @@ async function list(
 ): Promise<ItemPage> {
   const [shard, start]: [number, ({ page: string } | { from: string })?] = JSON.parse(page);
   const found = await table.query({ k: partitionOf(kind, shard), ...range, ...start });
-  const items: MqttItem[] = [];
+  const items: SmallItem[] = [];
   let bytes = 0;
   for (const head of found.items.filter((one) => isWanted?.(textOf(one, 's')) ?? true)) {
     if (bytes >= PAGE_BYTES)
@@ -161,7 +162,7 @@ async function list(
   return shard + 1 < SHARDS[kind] ? { items, next: `[${shard + 1}]` } : { items };
 }
 
-export function createAwsMqttItems(context: AwsContext): MqttItems {
+export function createAwsSmallItems(context: AwsContext): SmallItems {
   const { table } = context;
   return {
     load: async (kind, key) => await assemble(table, await table.get(keyOf(kind, key))),

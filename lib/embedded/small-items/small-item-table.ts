@@ -1,6 +1,12 @@
-/** The client records and retained messages of MQTT. */
+/** The small items. Their table is named after MQTT, their first user. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import type { ItemKind, ItemPage, ItemQuery, ItemSwap, MqttItem } from '../../ports/mqtt-items.ts';
+import type {
+  ItemKind,
+  ItemPage,
+  ItemQuery,
+  ItemSwap,
+  SmallItem,
+} from '../../ports/small-items.ts';
 import { blobOf, type Row, textOf } from '../sqlite/row-values.ts';
 import { transact } from '../sqlite/transaction.ts';
 
@@ -9,11 +15,11 @@ const PAGE_BYTES_MAX = 1024 * 1024;
 /** SQLite sorts every blob after every text. */
 const AFTER_EVERY_KEY = new Uint8Array(1);
 
-function itemOf(row: Row): MqttItem {
+function itemOf(row: Row): SmallItem {
   return { key: textOf(row, 'key'), tag: textOf(row, 'tag'), value: blobOf(row, 'value') };
 }
 
-export class MqttTable {
+export class SmallItemTable {
   readonly #database: DatabaseSync;
   readonly #load: StatementSync;
   readonly #list: StatementSync;
@@ -29,13 +35,13 @@ export class MqttTable {
     this.#delete = database.prepare('DELETE FROM mqtt_item WHERE kind = ? AND key = ?');
   }
 
-  load(kind: ItemKind, key: string): MqttItem | undefined {
+  load(kind: ItemKind, key: string): SmallItem | undefined {
     const row = this.#load.get(kind, key);
     return row && itemOf(row);
   }
 
   list(kind: ItemKind, { range, page = range?.from ?? '' }: ItemQuery): ItemPage {
-    const items: MqttItem[] = [];
+    const items: SmallItem[] = [];
     let bytes = 0;
     for (const row of this.#list.iterate(kind, page, range?.to ?? AFTER_EVERY_KEY)) {
       const item = itemOf(row);
