@@ -7,6 +7,7 @@ import { DELAY_MUTATIONS } from './delay-mutations.ts';
 import { DOWNTIME_MUTATIONS } from './downtime-mutations.ts';
 import { DRAFT_MUTATIONS } from './draft-mutations.ts';
 import { DROP_MUTATIONS } from './drop-mutations.ts';
+import { ELECTION_MUTATIONS } from './election-mutations.ts';
 import { EXPIRY_MUTATIONS } from './expiry-mutations.ts';
 import { EXPRESS_MUTATIONS } from './express-mutations.ts';
 import { FAIR_MUTATIONS } from './fair-mutations.ts';
@@ -72,6 +73,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...CRASH_MUTATIONS,
   ...PUSH_MUTATIONS,
   ...MQTT_MUTATIONS,
+  ...ELECTION_MUTATIONS,
   ...ORDER_MUTATIONS,
   ...DROP_MUTATIONS,
   ...PARTITION_MUTATIONS,
