@@ -182,6 +182,7 @@ test('RS3: a bad frame closes only its own connection', async ({ listener, clien
     [13, cut],
     [13, encodeFrame(13, (fields) => fields.uint(4, 1).uint(2, 9))],
     [13, encodeFrame(15, (fields) => fields.uint(4, 1).uint(4, 2 ** 31))],
+    [13, encodeFrame(15, (fields) => fields.uint(4, 1).texts(Array(10_001).fill('')))],
     [14, hex('00400001')],
   ]) {
     const sender = await withStream(listener);

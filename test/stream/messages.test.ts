@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import { consume, send, startBroker } from '../amqp/broker.ts';
+import { bearer, requireTokens } from '../support/tokens.ts';
 import { test } from './client.ts';
 import {
   annotations,
@@ -187,14 +188,20 @@ test('RS5: a republish returns the original bytes, unless it was edited', async 
     { ...same, headers: { region: 'us' } },
     { ...same, properties: { ...kept, message_id: '2' } },
     { ...same, key: 'k' },
+    { ...same, content_type: 'a/b' },
   ]);
   await client.subscribe(0, 's', { from: 1 });
-  expect(await client.take(5)).toEqual([
+  expect(await client.take(6)).toEqual([
     sent,
     original('1', 'eu', 'longer'),
     original('1', 'us', 'a'),
     original('2', 'eu', 'a'),
     message(annotations({ 'x-varve-key': string('k') }), original('1', 'eu', 'a')),
+    message(
+      properties(string('1'), ...Array(5).fill(NULL), symbol('a/b')),
+      application({ region: string('eu') }),
+      data('a'),
+    ),
   ]);
 });
 
@@ -255,4 +262,20 @@ test('RS7: a message from AMQP 0-9-1 keeps its route, types and reply queue', as
       data('a'),
     ),
   ]);
+});
+
+test('RS5: the bytes around the body are stored as FORMAT describes', async ({ api, client }) => {
+  await client.publish([message(application({ a: string('b') }), data('c'))]);
+  expect((await read(api))[0].properties).toEqual({
+    amqp: { base64: { sections: 'KntxVQAAABcAU3TRAAAACgAAAAKhAWGhAWIAU3WgAQ==' } },
+  });
+});
+
+test('RS6: a view token reads the messages of its key', async ({ api, client }) => {
+  const keyed = (key) => message(application({ 'x-varve-key': string(key) }), data(key));
+  await client.publish([keyed('a'), keyed('b')]);
+  await requireTokens(api);
+  const headers = await bearer('view:*/s/b');
+  const { messages } = (await api.call('GET /v1/streams/s/messages?key=b', { headers })).json();
+  expect(messages).toMatchObject([{ offset: 1, key: 'b' }]);
 });

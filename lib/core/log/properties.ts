@@ -56,7 +56,8 @@ export interface AmqpProperties {
 
 /** The key in `types` of a field of the table at `parent`. */
 export function hintPointer(parent: string, name: string): string {
-  return `${parent}/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`;
+  const escaped = /[~/]/.test(name) ? name.replaceAll('~', '~0').replaceAll('/', '~1') : name;
+  return `${parent}/${escaped}`;
 }
 
 const isText = (value: unknown) => typeof value === 'string';

@@ -21,7 +21,7 @@ import { type Entry, messagesOf, type PublishingId, readEntry } from './codec/en
 import { FieldReader } from './codec/frames.ts';
 import { CODE, clientError, KEY, StreamError } from './codec/protocol.ts';
 import { authorizedStream, type ConnectionContext, type Request, validName } from './context.ts';
-import { BINARY_TYPE, toRecord } from './incoming-message.ts';
+import { toRecord } from './incoming-message.ts';
 
 /** The memory of a waiting message, beyond its bytes. */
 const MESSAGE_BYTES = 128;
@@ -99,7 +99,7 @@ export class Publishers {
   publish(frame: Buffer, version: number): void {
     const fields = new FieldReader(frame);
     const id = fields.uint(1);
-    const entries = fields.list(() => readEntry(fields, version));
+    const entries = fields.list(() => readEntry(fields, version), frame.length);
     const publisher = this.#byId.get(id);
     if (publisher && !publisher.isEnded) publisher.add(entries);
     else sendErrors(this.#context, { id, code: CODE.noPublisher }, entries);
@@ -218,7 +218,7 @@ class Publisher {
       }
     }
     if (records.length > 0) {
-      const batch = encodeBatch(records, records.every(isNotJson));
+      const batch = encodeBatch(records, !hasJson(records));
       const publisher = name === undefined ? undefined : { name, ids };
       await publishMessages(components, { stream, ifStreamId, batch, publisher, create: false });
     }
@@ -255,8 +255,12 @@ function recordsOf(
   return { records, bytes };
 }
 
-function isNotJson({ contentType }: WireRecord): boolean {
-  return contentType === BINARY_TYPE || !isJsonType(contentType);
+/** Consecutive messages usually have the same type. */
+function hasJson(records: readonly WireRecord[]): boolean {
+  return records.some(
+    ({ contentType }, index) =>
+      contentType !== records[index - 1]?.contentType && isJsonType(contentType),
+  );
 }
 
 function backlogOf(entries: readonly Entry[]): number {

@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Offset } from 'rabbitmq-stream-js-client';
 import { expect, onTestFinished, test } from 'vitest';
+import { startServer } from '../../../lib/cli/start-server.ts';
 import { until } from '../../amqp/broker.ts';
-import { startServerProcess } from '../../support/server-process.ts';
+import { freePort } from '../../bench/contenders/peer-process.ts';
 import { cheapHash, temporaryPath, usersText } from '../../support/users.ts';
 import { readAll, startBalanced } from './balanced.ts';
 import { connectStream } from './js-client.ts';
@@ -81,16 +82,22 @@ test('RS5 RS7 RS13 RS15: the JavaScript client shares streams and super streams 
   expect(server.errors()).toBe('');
 });
 
-test('RS1 RS2: with TLS and users, the server advertises the name that the client asked for', async () => {
+test('RS1 RS2: varve/server serves TLS and users, and advertises the name that the client asked for', async () => {
   const [cert, key, users] = ['cert.pem', 'key.pem', 'users.json'].map(temporaryPath);
   const request =
     'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost';
   await run('openssl', [...request.split(' '), '-keyout', key, '-out', cert]);
   writeFileSync(users, usersText({ ann: 'configure:*/*' }, await cheapHash('secret')));
-  const flags = ['--stream-port=0', `--tls-cert=${cert}`, `--tls-key=${key}`, `--users=${users}`];
-  const server = await startServerProcess({ data: temporaryPath('data'), flags });
-  onTestFinished(() => server.end());
-  const client = await connectStream(server.streamPort, {
+  const port = await freePort();
+  const args = [
+    `--stream-port=${port}`,
+    `--tls-cert=${cert}`,
+    `--tls-key=${key}`,
+    `--users=${users}`,
+  ];
+  const server = await startServer({ args, onLog: () => {} });
+  onTestFinished(() => server.close());
+  const client = await connectStream(port, {
     username: 'ann',
     password: 'secret',
     ssl: { ca: readFileSync(cert), servername: 'localhost' },
@@ -98,7 +105,7 @@ test('RS1 RS2: with TLS and users, the server advertises the name that the clien
   onTestFinished(() => client.close());
   await client.createStream({ stream: 's' });
   const [{ leader }] = await client.queryMetadata({ streams: ['s'] });
-  expect(leader).toMatchObject({ host: 'localhost', port: server.streamPort });
+  expect(leader).toMatchObject({ host: 'localhost', port });
 });
 
 test('RS8 RS9 RS11 RS12: rstream deduplicates, compresses, filters and stores offsets', async () => {

@@ -4,6 +4,8 @@ import { NO_BYTES, Writer } from '../../shared/writer.ts';
 import { StreamError } from './protocol.ts';
 
 const SIZE_BYTES = 4;
+/** Each name of a list can cost a read of the store, and each filter value a comparison per message. */
+const LIST_ITEMS_MAX = 10_000;
 
 export class FrameSplitter {
   bytesMax: number;
@@ -104,9 +106,12 @@ export class FieldReader {
     throw new StreamError('unknownFrame', 'a string is not UTF-8');
   }
 
-  list<Item>(read: () => Item): Item[] {
+  list<Item>(read: () => Item, countMax = LIST_ITEMS_MAX): Item[] {
+    const count = this.uint(4);
+    if (count > countMax)
+      throw new StreamError('unknownFrame', `a list has ${count} items; the limit is ${countMax}`);
     const items: Item[] = [];
-    for (let count = this.uint(4); count > 0; count--) items.push(read());
+    while (items.length < count) items.push(read());
     return items;
   }
 
