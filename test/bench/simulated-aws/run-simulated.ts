@@ -31,6 +31,7 @@ import { REPLAY_CPU_ROWS } from './replay-cpu-rows.ts';
 import { REPLAY_ROWS } from './replay-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
 import { SINGLE_ROWS } from './single-rows.ts';
+import { STREAM_CLIENT_ROWS } from './stream-client-rows.ts';
 import { TODAY_ROWS } from './today-rows.ts';
 
 export const CONTENDER = 'simulated AWS';
@@ -114,6 +115,7 @@ function* steps(options: RowOptions): Generator<Step> {
     ...PROJECTION_ROWS,
     ...SINGLE_ROWS,
     ...MQTT_ROWS,
+    ...STREAM_CLIENT_ROWS,
     ...(options.seconds >= FLEET_SECONDS && {
       ...LONG_FLEET_ROWS,
       ...LONG_SCHEDULE_ROWS,
