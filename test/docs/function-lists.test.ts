@@ -17,7 +17,7 @@ const ALL = Object.assign(
   ...globSync('infra/*.yml').map((path) => yaml(path).enabled?.functions),
 );
 const NAMES = Object.keys(ALL).toSorted();
-const GUIDE = read('docs/stage.md');
+const GUIDE = read('docs/restore.md');
 
 const listIn = (path, pattern, word = /(?<=[`'])\w+(?=[`'])/g) =>
   new Set(read(path).match(pattern)?.join().match(word));
@@ -91,6 +91,6 @@ test('no other page has its own commands to stop the functions', () => {
   const pages = globSync(['*.md', '{docs,infra}/**/*.md']);
 
   expect(pages.filter((path) => read(path).includes('put-function-concurrency'))).toEqual([
-    'docs/stage.md',
+    'docs/restore.md',
   ]);
 });

@@ -26,7 +26,7 @@ import {
 const CONCURRENCY_MIN = 100;
 /** The default warm throughput of an on-demand table. */
 const WARM = { reads: 12_000, writes: 4_000 };
-const RESTORE = 'see "Restore" in docs/stage.md';
+const RESTORE = 'see "Restore" in docs/restore.md';
 
 /** Returns false if the stage has no functions, and so no wiring to check. */
 export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, boolean> {

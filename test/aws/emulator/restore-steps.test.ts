@@ -1,4 +1,4 @@
-/** The steps of "Restore" in docs/stage.md, and then a deployment that forgets `serving_table`. */
+/** The steps of "Restore" in docs/restore.md, and then a deployment that forgets `serving_table`. */
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { DynamoDB } from '@aws-sdk/client-dynamodb';

@@ -1,5 +1,5 @@
 /** An instance of a function for launch.py. Reads invocations as lines, and writes results to the descriptor in its argument. */
-import './localhost-names.ts';
+import './localhost-names.mjs';
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { extname, resolve } from 'node:path';

@@ -38,7 +38,7 @@ interface LocalStack {
 
 /** For commands that use LocalStack's account and its Function URLs. */
 export function commandEnvironment(url: string): Record<string, string> {
-  const preload = new URL('localhost-names.ts', import.meta.url);
+  const preload = new URL('localhost-names.mjs', import.meta.url);
   return { ...ownerEnvironment(url), NODE_OPTIONS: `--import=${preload}` };
 }
 

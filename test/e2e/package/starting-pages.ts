@@ -81,7 +81,7 @@ export function testStartingPages({ at, sh, env, local }) {
     terminal = { ...env, VARVE_URL: `http://127.0.0.1:${await freePort(0)}` };
     // These hooks run in reverse order.
     onTestFinished(() => expect(fetch(terminal.VARVE_URL)).rejects.toThrow());
-    const [, develop, publish] = follow('README.md')('sh');
+    const [, , develop, publish] = follow('README.md')('sh');
     const printed = await startDev(develop);
     const [first, ...replay] = publish.split('\n');
     const welcomes = () => printed().match(/Welcome, ada@example.com/g) ?? [];
