@@ -111,7 +111,13 @@ const ALLOWED = {
     ...STORE,
     'node:{async_hooks,crypto,fs,fs/promises,os,path,perf_hooks,process,sqlite,stream/promises,v8,vm,worker_threads}',
   ],
-  'lib/aws/': [...STORE, 'lib/process/', '@aws-sdk/', '@smithy/', 'node:{crypto,http,https,zlib}'],
+  'lib/aws/': [
+    ...STORE,
+    'lib/process/',
+    '@aws-sdk/',
+    '@smithy/',
+    'node:{crypto,http,https,tls,zlib}',
+  ],
   'lib/config/server-config.ts': ['lib/core/', 'lib/config/', 'zod'],
   'lib/config/': [...WIRING, 'lib/embedded/', 'node:{fs/promises,url}'],
   'lib/deploy/': [...WIRING, 'lib/cli/stage/'],
@@ -122,7 +128,7 @@ const ALLOWED = {
     'node:{fs,fs/promises,os,path,tls,url,util}',
     'pino',
   ],
-  'functions/role-scopes.ts': [...WIRING, 'lib/client/lambda.ts', 'lru-cache'],
+  'functions/role-scopes.ts': [...WIRING, 'lru-cache'],
   'functions/': WIRING,
 };
 

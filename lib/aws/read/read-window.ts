@@ -1,8 +1,8 @@
 /** Keeps many object requests open, because a single message is an object of its own and a page can have hundreds. */
 import { assert } from '../../core/assert.ts';
 
-/** Half of the SDK's sockets, which leaves the others to writes and hedged requests. */
-export const WINDOW_OBJECTS = 128;
+/** Enough to keep one core busy. Each needs a connection, whose handshake costs as much CPU time as several requests. */
+export const WINDOW_OBJECTS = 32;
 /** A read gets this many even if other reads fill the window. */
 export const SHARE_OBJECTS = 16;
 /** Per read. A larger object is requested alone. */

@@ -1,6 +1,7 @@
 /** Keep-alive connections to one AWS service. */
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
+import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Clock } from '../../ports/clock.ts';
 
 /** More than the concurrent requests of one process: with the SDK's default of 50, 64 would queue. */
@@ -14,6 +15,14 @@ export interface ConnectionPool {
   middleware<Args, Result>(next: (args: Args) => Promise<Result>): (args: Args) => Promise<Result>;
 }
 
+let secureContext: SecureContext | undefined;
+
+/** Node would otherwise create one for every connection. The first one also parses the root certificates. */
+function sharedTlsContext(): SecureContext {
+  secureContext ??= createSecureContext();
+  return secureContext;
+}
+
 /**
  * A frozen function instance runs no timers and does not see its
  * connections close, so idle ones are discarded by wall-clock age before each request, and all of them after a reset.
@@ -21,7 +30,7 @@ export interface ConnectionPool {
  */
 export function createConnectionPool(clock: Pick<Clock, 'nowMs'>): ConnectionPool {
   const options = { keepAlive: true, maxSockets: SOCKETS_MAX };
-  const httpsAgent = new HttpsAgent(options);
+  const httpsAgent = new HttpsAgent({ ...options, secureContext: sharedTlsContext() });
   const agents = { httpAgent: new HttpAgent(options), httpsAgent };
   const freedMs = new WeakMap<object, number>();
   for (const agent of Object.values(agents)) {

@@ -35,12 +35,11 @@ test('a slow object holds up no other request, and the results stay in order', a
   const read = begin(new ReadWindow(), small(200));
   expect(read.requests).toHaveLength(WINDOW_OBJECTS);
 
-  await read.answer(1, 51);
-  expect(read.requests).toHaveLength(WINDOW_OBJECTS + 50);
+  await read.answer(1, 21);
+  expect(read.requests).toHaveLength(WINDOW_OBJECTS + 20);
   expect(read.taken).toEqual([]);
 
-  await read.answer(0, 200);
-  await read.answer(0, 200);
+  while (read.taken.length < 200) await read.answer(0, 200);
   await read.ended;
   expect(read.taken).toEqual([...Array(200).keys()]);
 });
