@@ -39,7 +39,7 @@ export async function buildFunctions({ outdir, store }: BuildOptions): Promise<M
     outdir,
     outExtension,
     ...(store !== undefined && { logLevel: 'error' }),
-    plugins: [lateModules, ...(store === undefined ? [] : [otherStore(store)])],
+    plugins: [lateModules, staticImports, ...(store === undefined ? [] : [otherStore(store)])],
   });
   const late = await bundle({
     entryPoints: LATE_MODULES,
@@ -115,6 +115,22 @@ const lateModules: Plugin = {
         (key) => `get ${key}() { return (file ??= require('./late/${name}.cjs')).${key}; }`,
       );
       return { contents: `let file; module.exports = { ${getters.join(', ')} };` };
+    });
+  },
+};
+
+/** For `import()`, esbuild wraps a module and all that it imports in functions, which V8 then parses twice. */
+const staticImports: Plugin = {
+  name: 'static-imports',
+  setup({ onLoad }) {
+    onLoad({ filter: /[/\\]lib[/\\]config[/\\][\w-]+\.ts$/ }, ({ path }) => {
+      const imports: string[] = [];
+      const source = readFileSync(path, 'utf8').replaceAll(/\bimport\(('.+?')\)/g, (_, module) => {
+        const name = `imported${imports.length}`;
+        imports.push(`import * as ${name} from ${module};`);
+        return `Promise.resolve(${name})`;
+      });
+      return { contents: [source, ...imports].join('\n'), loader: 'ts' };
     });
   },
 };

@@ -95,8 +95,8 @@ interface Endpoint {
 }
 
 export function createApp(options: HttpOptions): App {
-  // The first match compiles the routes, which the first request would otherwise wait for.
-  apiRouter().match('GET', '/');
+  // Spares the first publish or receive the compilation of its routes.
+  API_ROUTERS.get('POST')?.().match('POST', '/');
   return {
     async handle(raw, connection, ingress) {
       const { inFlight, route } = options.metrics;
@@ -122,8 +122,8 @@ function match(raw: PlainRequest): Pick<RouteRequest, 'param'> & { readonly endp
   // Hono reads only the URL of the request.
   const path = getPath(raw as Request);
   const method = raw.method === 'HEAD' ? 'GET' : raw.method;
-  let result = apiRouter().match(method, path);
-  if (result[0].length === 0) result = fallbackRouter().match(method, path);
+  let result = API_ROUTERS.get(method)?.().match(method, path);
+  if (!result?.[0].length) result = fallbackRouter().match(method, path);
   const matched = new HonoRequest(raw as Request, path, result as Result<never>);
   return {
     endpoint: result[0][0]?.[0] ?? { template: NO_ROUTE, run: noRoute },
@@ -131,12 +131,20 @@ function match(raw: PlainRequest): Pick<RouteRequest, 'param'> & { readonly endp
   };
 }
 
-const apiRouter = lazy((): Router<Endpoint> => {
+/** One for each method, because a router compiles all of its routes at its first match. */
+const API_ROUTERS = new Map(
+  [...Map.groupBy(ROUTES, ({ method }): string => method)].map(([method, routes]) => [
+    method,
+    lazy(() => routerOf(routes)),
+  ]),
+);
+
+function routerOf(routes: readonly Route[]): Router<Endpoint> {
   const router = new RegExpRouter<Endpoint>();
-  for (const { method, path, run } of ROUTES)
+  for (const { method, path, run } of routes)
     router.add(method, path, { template: pathTemplate(path), run });
   return router;
-});
+}
 
 /** Serves the requests that match no route of the API. */
 const fallbackRouter = lazy((): Router<Endpoint> => {
