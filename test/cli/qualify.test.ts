@@ -40,8 +40,13 @@ test("cold starts come from Lambda's report lines", async () => {
   const events = [900, 181.25, 95].map((ms) => ({
     message: `REPORT RequestId: a\tDuration: 3.10 ms\tInit Duration: ${ms} ms\t\n`,
   }));
+  events.push({ message: 'REPORT RequestId: b\tDuration: 1.50 ms\tBilled Duration: 2 ms\t\n' });
   await tryWith(measurements(figures).coldStarts, JSON.stringify({ events }));
-  expect(figures[0]).toMatchObject({ measured: 181, samples: 3 });
+  expect(figures.slice(0, 3)).toMatchObject([
+    { measured: 181, samples: 3 },
+    { figure: expect.stringContaining('first request'), measured: 3.1, samples: 3 },
+    { figure: expect.stringContaining('later requests'), measured: 1.5, samples: 1 },
+  ]);
 });
 
 test('counters are compared within each instance', () => {

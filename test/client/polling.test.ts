@@ -3,9 +3,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
 import { createLambdaApp } from '../../lib/http/lambda/lambda-app.ts';
 import { createLocalWaker } from '../../lib/process/local-waker.ts';
+import { computingMs } from '../../lib/programs/cost/function-cpu.ts';
 import { AWS_PRICES } from '../../lib/programs/cost/prices.ts';
 import { meanMs, STORE_LATENCY } from '../../lib/programs/cost/store-latency.ts';
-import { COMPUTING_MS } from '../../lib/programs/cost/varve-bill.ts';
 import { SECONDS_PER_MONTH } from '../../lib/programs/cost/volume.ts';
 import { createComponents } from '../../lib/services/create-components.ts';
 import { createApi } from '../support/api.ts';
@@ -117,10 +117,11 @@ const LOOPS = {
   },
 };
 
-/** For a function of 1 GiB that makes its table calls one after another. */
+/** For a function of 1 GiB that makes its table calls one after another. Beyond two a request, their latencies cover their CPU time. */
 function monthlyUsd({ requests, waitedMs, calls, ms }) {
   const usdPerMs = AWS_PRICES.lambdaGibSecond / 1_000;
-  let usd = requests * (AWS_PRICES.lambdaRequest + COMPUTING_MS * usdPerMs) + waitedMs * usdPerMs;
+  const requestUsd = AWS_PRICES.lambdaRequest + computingMs(2, 1_024) * usdPerMs;
+  let usd = requests * requestUsd + waitedMs * usdPerMs;
   for (const { readUnits, writeUnits } of calls) {
     const latency = writeUnits > 0 ? STORE_LATENCY.dynamodbWrite : STORE_LATENCY.dynamodbRead;
     usd +=

@@ -1,5 +1,6 @@
 /** Measures a stage. Times are taken inside AWS, so they exclude the network of the machine that asks. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { CPU_MS, computingMs, elapsedMs, initMs } from '../../programs/cost/function-cpu.ts';
 import { OPERATION_UNITS, PUBLISHES_PER_SPILL } from '../../programs/cost/operation-units.ts';
 import {
   INVOKE_LATENCY,
@@ -20,7 +21,10 @@ export interface Figure {
 }
 
 const { s3Put, s3Get, dynamodbWrite, dynamodbRead } = STORE_LATENCY;
-const PUBLISH_MS = s3Put.medianMs + dynamodbWrite.medianMs;
+/** The assumptions are for the API's default memory. */
+const API_MB = 1_024;
+const PUBLISH_MS = s3Put.medianMs + dynamodbWrite.medianMs + computingMs(2, API_MB);
+const EXPRESS_MS = 2 * dynamodbWrite.medianMs + computingMs(2, API_MB);
 const PUBLISHES = 2 * PUBLISHES_PER_SPILL;
 const ROUNDS = 7;
 
@@ -91,7 +95,7 @@ async function publishing(context: TrialContext): Promise<Figure[]> {
   const { publish: each, spill } = OPERATION_UNITS;
   return [
     figureOf('publish, median ms', median(standard), PUBLISH_MS),
-    figureOf('express publish, median ms', median(express), 2 * dynamodbWrite.medianMs),
+    figureOf('express publish, median ms', median(express), EXPRESS_MS),
     put,
     latencyOf(scrapes, 'UpdateItem', dynamodbWrite),
     figureOf(
@@ -118,16 +122,45 @@ async function wakeUps(context: TrialContext): Promise<Figure[]> {
   return [figureOf('publish to a sleeping target, median ms', median(times), assumed)];
 }
 
-async function coldStarts({ stage }: TrialContext): Promise<Figure[]> {
+interface Report {
+  readonly durationMs: number;
+  /** Only an instance's first invocation has one. */
+  readonly initMs: number | undefined;
+}
+
+async function reportsOf({ stage }: TrialContext, name: string): Promise<Report[]> {
+  const lines = await stage.logged(`${stage.name}-${name}`, '"REPORT RequestId"');
+  return lines.flatMap(({ message }) => {
+    const [, duration] = /RequestId: \S+\s+Duration: ([\d.]+)/.exec(message) ?? [];
+    const [, init] = /Init Duration: ([\d.]+)/.exec(message) ?? [];
+    if (duration === undefined) return [];
+    return { durationMs: Number(duration), initMs: init === undefined ? init : Number(init) };
+  });
+}
+
+function requestFigures(reports: readonly Report[]): Figure[] {
+  const durations = (isFirst: boolean) =>
+    reports.filter((one) => (one.initMs !== undefined) === isFirst).map((one) => one.durationMs);
+  const firstMs = PUBLISH_MS + elapsedMs(CPU_MS.firstInvocation.api, API_MB);
+  return [
+    figureOf('first request of an instance, median ms', median(durations(true)), firstMs),
+    figureOf('later requests, median ms', median(durations(false)), PUBLISH_MS),
+  ];
+}
+
+async function coldStarts(context: TrialContext): Promise<Figure[]> {
   const figures: Figure[] = [];
+  let hasInit = false;
   for (const name of FUNCTIONS) {
-    const lines = await stage.logged(`${stage.name}-${name}`, '"Init Duration"');
-    const times = lines.flatMap(
-      ({ message }) => /Init Duration: ([\d.]+)/.exec(message)?.[1] ?? [],
-    );
-    figures.push(figureOf(`cold start of ${name}, median ms`, median(times.map(Number)), 0));
+    const reports = await reportsOf(context, name);
+    const inits = reports.flatMap((one) => one.initMs ?? []);
+    hasInit ||= inits.length > 0;
+    const assumed = initMs(name === 'api' ? name : 'other');
+    figures.push(figureOf(`cold start of ${name}, median ms`, median(inits), assumed));
+    // The other functions run for as long as they have work.
+    if (name === 'api') figures.push(...requestFigures(reports));
   }
-  if (figures.some(({ samples }) => samples)) return figures;
+  if (hasInit) return figures;
   throw new Skipped('the logs report no Init Duration');
 }
 

@@ -16,6 +16,7 @@ import { allowsAutoExpress } from '../../core/log/auto-express-setting.ts';
 import { SEGMENT_BYTES_DEFAULT } from '../../core/log/limits.ts';
 import { type Bill, type BillLine, billOf, line } from './bill.ts';
 import { deduplicationUsage } from './deduplication-usage.ts';
+import { computingMs } from './function-cpu.ts';
 import {
   EXPRESS_PUBLISHES_PER_SPILL,
   OPERATION_UNITS,
@@ -51,8 +52,7 @@ const EXPRESS_PARTITIONS = 16;
 const SCHEDULED_RUNS = 2 * (SECONDS_PER_MONTH / 60);
 /** Mostly one GET. */
 const IDLE_MAINTAIN_RUN_SECONDS = 0.06;
-/** CPU time per request, plus parsing, compression and transfer per MiB. */
-export const COMPUTING_MS = 5;
+/** Parsing, compression and transfer. */
 const COMPUTING_MS_PER_MIB = 20;
 const GET_CONCURRENCY = 16;
 /** Segments with a shorter retention are not packed. */
@@ -354,10 +354,12 @@ function gibSeconds(workload: Workload, volume: Volume): number {
   const publishMs =
     meanMs(STORE_LATENCY[isExpress(workload) ? 'dynamodbWrite' : 's3Put']) +
     meanMs(STORE_LATENCY.dynamodbWrite) +
-    COMPUTING_MS +
+    computingMs(2, workload.memoryMb) +
     mib * COMPUTING_MS_PER_MIB;
   const claimMs =
-    2 * meanMs(STORE_LATENCY.dynamodbRead) + meanMs(STORE_LATENCY.dynamodbWrite) + COMPUTING_MS;
+    2 * meanMs(STORE_LATENCY.dynamodbRead) +
+    meanMs(STORE_LATENCY.dynamodbWrite) +
+    computingMs(3, workload.memoryMb);
   const seconds =
     (publishes * publishMs + claimRequests(workload, volume) * claimMs) / 1_000 +
     deduplicationUsage(workload).apiSeconds +
@@ -377,7 +379,7 @@ function gibSeconds(workload: Workload, volume: Volume): number {
 
 function readingSeconds(workload: Workload, { publishes, polls, finds }: Volume): number {
   const mib = (workload.batch * workload.messageBytes) / 1024 ** 2;
-  const pollMs = meanMs(STORE_LATENCY.dynamodbRead) + COMPUTING_MS;
+  const pollMs = meanMs(STORE_LATENCY.dynamodbRead) + computingMs(1, workload.memoryMb);
   const chunksPerFind = finds === 0 ? 0 : (publishes * copiesOf(workload)) / finds;
   const findMs =
     Math.ceil(chunksPerFind / GET_CONCURRENCY) *

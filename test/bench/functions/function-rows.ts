@@ -96,8 +96,10 @@ async function runRound(scenario: Scenario, contenders: readonly Contender[], re
     for (const [at, { file, version }] of contenders.entries()) {
       const options = { ...scenario, file, table: version.name };
       instances[at] ??= started.use(await Instance.start(standIns, options));
-      for (let index = from; index < Math.min(from + TURN_REQUESTS, requests); index++)
+      for (let index = from; index < Math.min(from + TURN_REQUESTS, requests); index++) {
+        if (scenario.reconnects) await instances[at].loseConnections();
         await steps[at](instances[at], index);
+      }
     }
   }
   standIns.calls.length = 0;

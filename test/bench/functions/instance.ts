@@ -107,6 +107,13 @@ export class Instance {
     return (await this.#send(undefined)) - this.#usedMs;
   }
 
+  async loseConnections(): Promise<void> {
+    this.#standIns.dropConnections();
+    // The instance needs two turns to see them close.
+    await this.peek();
+    await this.peek();
+  }
+
   /** Counts from the end of the one before, which includes the work of background threads. */
   async invoke(event: object): Promise<void> {
     const { calls, connections } = this.#standIns;

@@ -24,6 +24,8 @@ export interface Scenario {
   readonly environment?: Record<string, string>;
   /** Divides the CPU time of later requests. */
   readonly units?: number;
+  /** Each request finds its connections closed. */
+  readonly reconnects?: boolean;
   readonly s3DelayMs?: number;
   /** The concurrent calls of the plain SDK. */
   readonly width?: number;
@@ -95,19 +97,7 @@ async function quietStream({ standIns, admin, startPush }: Setting): Promise<str
 export const SCENARIOS: Record<string, Scenario> = {
   'publish, standard': { prepare: publishing({}) },
   'publish, express': { prepare: publishing(EXPRESS) },
-  'publish after a pause': {
-    requests: 17,
-    async prepare(setting) {
-      const publish = await publishing({})(setting);
-      return async (api, index) => {
-        setting.standIns.dropConnections();
-        // The instance needs a turn to see them close.
-        await api.peek();
-        await api.peek();
-        await publish(api, index);
-      };
-    },
-  },
+  'publish after a pause': { requests: 17, reconnects: true, prepare: publishing({}) },
   'push after a quiet period': {
     bundle: 'push',
     memoryMb: 512,

@@ -3,8 +3,8 @@
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { computingMs } from '../../../lib/programs/cost/function-cpu.ts';
 import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
-import { COMPUTING_MS } from '../../../lib/programs/cost/varve-bill.ts';
 import { redriveQueue } from '../../../lib/services/dead-letters/redrive-queue.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
@@ -280,7 +280,7 @@ async function measureStorageClass({ seed, seconds }, storage_class) {
   const billed = async (work) => {
     const startMs = clock.elapsedMs();
     const result = await work;
-    billedMs += clock.elapsedMs() - startMs + COMPUTING_MS;
+    billedMs += clock.elapsedMs() - startMs + computingMs(0, 1_024);
     return result;
   };
   const publish = (instance) => {

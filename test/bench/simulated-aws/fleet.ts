@@ -57,6 +57,7 @@ export function createFleet(seed: number, { callMs = CALL_MS } = {}) {
     hex128: () => Array.from({ length: 32 }, () => Math.floor(chance() * 16).toString(16)).join(''),
   };
   const telemetry = {
+    warn() {},
     error(event, { error }) {
       if (!(error instanceof StoreError)) throw new Error(event, { cause: error });
     },

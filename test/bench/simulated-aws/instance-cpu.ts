@@ -1,10 +1,8 @@
 /** The CPU time that a function instance spends on each store call, mostly in the SDK and Node's HTTP client. */
 import process from 'node:process';
+import { CPU_MS, elapsedMs } from '../../../lib/programs/cost/function-cpu.ts';
 
-/** Measured by the rows `replay CPU`. */
-export const CALL_MS = Number(process.env['VARVE_CALL_MS'] ?? 1.4);
-/** Lambda gives a function one core for this much memory. Node uses no more than one. */
-const CORE_MB = 1_769;
+export const CALL_MS = Number(process.env['VARVE_CALL_MS'] ?? CPU_MS.storeCall);
 
 /** A resource that serves one user at a time. The result waits until it has served this one for `ms`. */
 export function createQueue({ clock, sleep }): (ms: number) => Promise<void> {
@@ -19,7 +17,7 @@ export function createQueue({ clock, sleep }): (ms: number) => Promise<void> {
 export function withCpuTime(time, stores, { callMs, memoryMb }) {
   if (callMs === 0) return stores;
   const compute = createQueue(time);
-  const ms = callMs / Math.min(memoryMb / CORE_MB, 1);
+  const ms = elapsedMs(callMs, memoryMb);
   const charged = (port, names = Object.keys(port)) => {
     const calls = names.map((name) => [
       name,

@@ -17,8 +17,11 @@ import { createStage, type Stage } from './stage.ts';
 const CALL_MS = INVOKE_LATENCY.handlerMs;
 const HANDLER_MS = 100;
 
+const COLD_ROW = 'a publish after a quiet period, with a cold start of push';
+
 const MEASURES: Record<string, (stage: Stage) => Promise<object>> = {
   'a publish after a quiet period': (stage) => measureLatency(stage, { gapMs: 5_000, count: 100 }),
+  [COLD_ROW]: (stage) => measureLatency(stage, { gapMs: 5_000, count: 100 }),
   '50 publishes a second': (stage) => measureLatency(stage, { gapMs: 20, count: 1_000 }),
   '100 idle targets': measureIdle,
   'requests of a publish while the runner is awake': measureAwakePublish,
@@ -42,7 +45,7 @@ export const PUSH_ROWS = Object.fromEntries(
   Object.entries(MEASURES).map(([row, measure]) => [
     `push: ${row}`,
     async ({ seed }) => {
-      const stage = createStage(seed);
+      const stage = createStage(seed, { isPushCold: row === COLD_ROW });
       const figures = await stage.run(measure(stage));
       const { 'denied calls': denied, 'logged errors': errors } = stage.figures();
       return { ...figures, 'denied calls': denied, 'logged errors': errors };

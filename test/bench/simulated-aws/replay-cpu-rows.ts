@@ -3,11 +3,11 @@
  * a bucket on the loopback interface through the SDK. A rate is the lower of the modelled one and the
  * CPU-bound one of the warm process.
  */
+import { elapsedMs } from '../../../lib/programs/cost/function-cpu.ts';
 import { MEMORY_MB, runFunction } from './function-process.ts';
 import { createHistory } from './histories.ts';
 import { modelPacking, modelRead } from './replay-rows.ts';
 
-const MB_PER_CORE = 1_769;
 export const STREAMS = Array.from({ length: 8 }, (_, at) => `s${at}`);
 
 /** Summaries would let the 1% filter skip most blocks of large events. */
@@ -33,7 +33,7 @@ async function measureCpu({ seed, bytes, count, autoExpress = true }) {
     figures[`${name}: cold CPU µs/event`] = usage.cold / history.matches.all;
     figures[`${name}: warm CPU µs/event`] = warm;
     figures[`${name}: modelled/s`] = rate;
-    figures[`${name}: events/s`] = Math.min(rate, (1e6 * MEMORY_MB[work]) / MB_PER_CORE / warm);
+    figures[`${name}: events/s`] = Math.min(rate, 1e6 / elapsedMs(warm, MEMORY_MB[work]));
   }
   return figures;
 }

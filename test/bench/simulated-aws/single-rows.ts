@@ -2,7 +2,6 @@
 import { randomBytes } from 'node:crypto';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
-import { COMPUTING_MS } from '../../../lib/programs/cost/varve-bill.ts';
 import { queueReference } from '../../../lib/services/groups/load-group.ts';
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
@@ -78,7 +77,7 @@ async function measure(stage: Stage, { rate, seconds, sizes, target, seed }) {
 
 /** Adds the API's invocations, one for each duration. */
 export function perMillion(usd: number, requestsMs: readonly number[]): number {
-  const apiSeconds = requestsMs.reduce((sum, ms) => sum + ms + COMPUTING_MS, 0) / 1_000;
+  const apiSeconds = requestsMs.reduce((sum, ms) => sum + ms, 0) / 1_000;
   const total = usd + apiSeconds * AWS_PRICES.lambdaGibSecond;
   return 1e6 * (total / requestsMs.length + AWS_PRICES.lambdaRequest);
 }

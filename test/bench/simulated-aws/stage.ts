@@ -4,6 +4,7 @@
  */
 import { deliverMessages } from '../../../functions/deliver-messages.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { CPU_MS, computingMs, elapsedMs, initMs } from '../../../lib/programs/cost/function-cpu.ts';
 import { INVOKE_LATENCY as INVOKE } from '../../../lib/programs/cost/store-latency.ts';
 import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
 import type { Components } from '../../../lib/services/components.ts';
@@ -21,11 +22,18 @@ import {
   invokeOf,
 } from './deployment.ts';
 import { createFleet } from './fleet.ts';
+import { CALL_MS } from './instance-cpu.ts';
 
 /** As in functions/scheduled.ts. */
 const RESERVED_MS = 5_000;
 /** EventBridge does not align schedules with each other or with the minute. */
 const FIRST_RUN_MS = { deliver: 500, maintain: 35_000 };
+
+/** Of a request, without its store calls. */
+const REQUEST_MS = Math.round(computingMs(0, 1_024));
+const COLD_PUSH_MS = Math.round(
+  initMs('other') + elapsedMs(CPU_MS.firstInvocation.other, STAGE.pushMemoryMb),
+);
 
 const WORK = {
   async deliver(instance, signal) {
@@ -41,7 +49,7 @@ const WORK = {
 
 export function createStage(
   seed: number,
-  { pushInvocations, autoExpress, callMs, claimingMs = 540_000 } = {},
+  { pushInvocations, autoExpress, callMs = CALL_MS, claimingMs = 540_000, isPushCold = false } = {},
 ) {
   const fleet = createFleet(seed, { callMs });
   const { clock } = fleet;
@@ -85,7 +93,8 @@ export function createStage(
       await admit([invokeOf('push')]);
       await fleet.sleep(INVOKE.callMs);
       push.invocations++;
-      clock.alarm(INVOKE.startMs, () => invoke('push', { event, claimingMs }));
+      const startMs = INVOKE.startMs + (isPushCold ? COLD_PUSH_MS : 0);
+      clock.alarm(startMs, () => invoke('push', { event, claimingMs }));
     };
     const instance = fleet.open({
       invokeRunner,
@@ -167,6 +176,7 @@ export function createStage(
       const { idle } = functions.api;
       const [instance, beganMs] = [idle.pop() ?? start('api'), clock.elapsedMs()];
       try {
+        if (callMs > 0) await fleet.sleep(REQUEST_MS);
         await serve(instance.components);
         return clock.elapsedMs() - beganMs;
       } catch (error) {

@@ -15,12 +15,13 @@ function perGib(batch: number): number {
 }
 
 // The reference figures use median latencies, which are 15 % below the billed means. They also include a share for
-// packing chunks into segments, which is most of the difference at 1 MiB.
+// packing chunks into segments, which is most of the difference at 1 MiB. They allow 5 ms of computing for a request.
+// At 512 MB, a publish and its three polls take 59 ms more, which costs $0.41 for the million in a GiB of 1 KiB each.
 test.each([
-  [1, 9.89],
-  [64, 0.156],
-  [256, 0.04],
-  [1_024, 0.011],
+  [1, 9.89 + 0.41],
+  [64, 0.156 + 0.41 / 64],
+  [256, 0.04 + 0.41 / 256],
+  [1_024, 0.011 + 0.41 / 1_024],
 ])('publishes of %i KiB cost about $%f per GiB', (batch, usd) => {
   expect(Math.abs(perGib(batch) / usd - 1)).toBeLessThan(0.05);
 });
@@ -42,8 +43,8 @@ test("the bill's lines are the units of all operations at AWS prices", () => {
     'DynamoDB GiB-months': 0,
     // Four times 262.8 million, at $0.20.
     'Lambda requests': 210,
-    // 87 ms per publish, and 9 ms and 38 ms for each of three polls, at half a GiB.
-    'Lambda GiB-seconds': 400,
+    // 106 ms per publish, and 22 ms and 38 ms for each of three polls, at half a GiB.
+    'Lambda GiB-seconds': 504,
     'S3 noncurrent GiB-months': 0,
     'Backup GiB-months': 0,
     'Waiting GiB-seconds': 0,
@@ -138,8 +139,8 @@ test('retained data is billed at the S3 storage price', () => {
 });
 
 test.each([
-  // 3 readers of 0.5 GiB wait 95 % of 2.628 million seconds ($50.00), with a read unit a second ($0.94).
-  [{ longPoll: true }, 50.9],
+  // 3 readers of 0.5 GiB wait 94 % of 2.628 million seconds ($49.30), with a read unit a second ($0.92).
+  [{ longPoll: true }, 50.2],
   // 0.5 GiB all month ($17.52) and 28 read units a second ($9.20).
   [{ deliverHours: 24 }, 26.7],
   // 8.24 GiB a day, as chunks and as pieces, for 35 days at $0.023.

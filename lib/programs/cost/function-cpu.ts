@@ -1,0 +1,34 @@
+/**
+ * The CPU time that is assumed of the functions, from the benchmark rows `lambda`. `varve cost` and the fleet model use
+ * it, and `varve qualify` compares it with a real stage.
+ */
+
+export const CPU_MS = {
+  /** Of a request to a warm instance, without its store calls. */
+  request: 4,
+  /** Mostly in the SDK and Node's HTTP client. */
+  storeCall: 1.4,
+  init: { api: 200, other: 140 },
+  /** What an instance's first invocation takes more than a later one, for compilation and handshakes. */
+  firstInvocation: { api: 100, other: 140 },
+} as const;
+
+/** Node's own start, as lambda-perf measures an empty function. It is part of Lambda's `Init Duration`. */
+const RUNTIME_START_MS = 120;
+/** Lambda gives a function one core for this much memory. Node uses no more than one. */
+const CORE_MB = 1_769;
+
+/** How long CPU time takes at a function's share of a core. */
+export function elapsedMs(cpuMs: number, memoryMb: number): number {
+  return cpuMs / Math.min(memoryMb / CORE_MB, 1);
+}
+
+/** What computing adds to the duration of a request. */
+export function computingMs(storeCalls: number, memoryMb: number): number {
+  return elapsedMs(CPU_MS.request + storeCalls * CPU_MS.storeCall, memoryMb);
+}
+
+/** Third parties report that init has a whole core, whatever the function's memory. */
+export function initMs(kind: keyof typeof CPU_MS.init): number {
+  return RUNTIME_START_MS + CPU_MS.init[kind];
+}
