@@ -5,6 +5,7 @@
  */
 import { offset } from '../../core/log/ids.ts';
 import {
+  agesWithUptime,
   evaluateSegment,
   groupRecheckMs,
   nextRetentionMs,
@@ -120,6 +121,7 @@ async function completeInput(
     ...free,
     holders: isFree ? [] : await loadHolders(context, stream),
     isAgeInDoubt: mayWait && isAgeInDoubt(await context.uptime.load(), nowMs),
+    uptime: agesWithUptime(stream.name) ? await context.uptime.load() : undefined,
   };
 }
 

@@ -2,6 +2,8 @@
  * Plans retention: drops whole sealed segments, oldest first, while a limit requires it and no group blocks it. Stores
  * then advance `first` to the oldest remaining segment (SPEC T1-T5, T7, T8).
  */
+import { endOfDisuse, type Uptime } from '../uptime.ts';
+import { MQTT_STREAM } from './ids.ts';
 import type { EffectiveSettings } from './settings.ts';
 
 /** A sealed segment. It is kept if any measurement is undefined. */
@@ -33,6 +35,8 @@ export interface RetentionInput {
   readonly nowMs: number;
   /** `max_age` waits (SPEC CL9). */
   readonly isAgeInDoubt?: boolean;
+  /** Set if downtime prolongs `max_age`; see {@link agesWithUptime}. */
+  readonly uptime?: Uptime | undefined;
   readonly holders: readonly RetentionHolder[];
 }
 
@@ -53,6 +57,18 @@ export type RetentionVerdict =
       readonly heldBy: readonly RetentionHolder[];
     };
 
+/** The `max_age` of the MQTT log stands for the expiry of its sessions, which downtime prolongs (SPEC MT18). */
+export function agesWithUptime(stream: string): boolean {
+  return stream === MQTT_STREAM;
+}
+
+/** When a segment reaches `max_age`, if that is set. */
+function endOfAge(lastTimeMs: number, { settings, uptime }: RetentionInput): number | undefined {
+  const { max_age: ageMs } = settings;
+  if (ageMs === null) return undefined;
+  return uptime ? endOfDisuse(uptime, lastTimeMs, ageMs) : lastTimeMs + ageMs;
+}
+
 /** Evaluates the oldest retained segment. */
 export function evaluateSegment(
   segment: RetainedSegment,
@@ -62,11 +78,10 @@ export function evaluateSegment(
   if (bytesThrough === undefined || lastTimeMs === undefined || end > context.next) {
     return { kind: 'keep', why: 'unknown' };
   }
-  const limit = limitReached({ ...segment, bytesThrough, lastTimeMs }, context);
+  const expiresMs = endOfAge(lastTimeMs, context);
+  const limit = limitReached({ end, bytesThrough, expiresMs }, context);
   if (limit === undefined) {
-    const { max_age: ageMs } = context.settings;
-    if (ageMs === null) return { kind: 'keep', why: 'within-limits' };
-    const expiresMs = lastTimeMs + ageMs;
+    if (expiresMs === undefined) return { kind: 'keep', why: 'within-limits' };
     return { kind: 'keep', why: expiresMs <= context.nowMs ? 'clock' : 'within-limits', expiresMs };
   }
   const heldBy = holdersOf(segment, context);
@@ -78,15 +93,16 @@ function limitReached(
   {
     end,
     bytesThrough,
-    lastTimeMs,
-  }: RetainedSegment & {
+    expiresMs,
+  }: {
+    readonly end: number;
     readonly bytesThrough: number;
-    readonly lastTimeMs: number;
+    readonly expiresMs: number | undefined;
   },
   { settings, next, bytes, nowMs, isAgeInDoubt }: RetentionInput,
 ): RetentionLimit | undefined {
-  const { max_age, max_length, max_length_bytes } = settings;
-  if (max_age !== null && !isAgeInDoubt && lastTimeMs <= nowMs - max_age) return 'max_age';
+  const { max_length, max_length_bytes } = settings;
+  if (expiresMs !== undefined && !isAgeInDoubt && expiresMs <= nowMs) return 'max_age';
   if (max_length !== null && next - end >= max_length) return 'max_length';
   if (max_length_bytes !== null && bytes - bytesThrough >= max_length_bytes) {
     return 'max_length_bytes';

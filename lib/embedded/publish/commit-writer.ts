@@ -235,6 +235,7 @@ export class CommitWriter {
         ? state
         : this.#dependencies.retention.apply(no, state, {
             ...opened,
+            stream,
             nowMs: Math.min(opened.nowMs, nowMs),
           });
     this.#streams.save(no, kept);
@@ -259,11 +260,11 @@ export class CommitWriter {
     no: number,
     before: StoredStream | undefined,
     chunks: readonly PlacedChunk[],
-  ): RetentionMoment | undefined {
+  ): Omit<RetentionMoment, 'stream'> | undefined {
     const { packBytesMin } = this.#dependencies;
     let active: number | undefined = before?.state.segment?.first;
     let [bytes, timeBeforeMs] = [before?.state.bytes ?? 0, before?.state.timeMs ?? 0];
-    let opened: RetentionMoment | undefined;
+    let opened: Omit<RetentionMoment, 'stream'> | undefined;
     for (const { base, timeMs, opensSegment, content } of chunks) {
       if (opensSegment) {
         const segment = { first: base, bytesBefore: bytes, timeBeforeMs, firstTimeMs: timeMs };

@@ -3,8 +3,13 @@
  * T1-T7).
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import { offset } from '../../core/log/ids.ts';
-import { groupRecheckMs, nextRetentionMs, planRetention } from '../../core/log/retention.ts';
+import { offset, type StreamName } from '../../core/log/ids.ts';
+import {
+  agesWithUptime,
+  groupRecheckMs,
+  nextRetentionMs,
+  planRetention,
+} from '../../core/log/retention.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import { applyTrim, type StreamState } from '../../core/log/stream-state.ts';
 import { isAgeInDoubt } from '../../core/uptime.ts';
@@ -13,8 +18,9 @@ import type { RemovalQueue } from '../maintenance/removal-queue.ts';
 import { UptimeTable } from '../maintenance/uptime-table.ts';
 import { SegmentTable } from './segment-table.ts';
 
-/** The stream's next offset, its logical bytes and the time at which retention is evaluated. */
+/** The stream's name, its next offset, its logical bytes and the time at which retention is evaluated. */
 export interface RetentionMoment {
+  readonly stream: StreamName;
   readonly next: number;
   readonly bytes: number;
   readonly nowMs: number;
@@ -47,6 +53,7 @@ export class SegmentRetention {
       ...moment,
       settings: effectiveSettings(state.settings),
       isAgeInDoubt: !moment.isChange && isAgeInDoubt(uptime, moment.nowMs),
+      uptime: agesWithUptime(moment.stream) ? uptime : undefined,
       holders: this.#groups.of(no, { first: state.first, end: active }, uptime),
     });
     this.#due.set(

@@ -107,9 +107,9 @@ export class StreamWriter {
     when: Pick<RetentionMoment, 'nowMs' | 'isChange'>,
   ): Retained | undefined {
     let outcome: Retained | undefined;
-    this.#change(streamId, ({ no, state }) => {
+    this.#change(streamId, ({ no, name: stream, state }) => {
       const { next, bytes } = state;
-      const kept = this.#dependencies.retention.apply(no, state, { next, bytes, ...when });
+      const kept = this.#dependencies.retention.apply(no, state, { stream, next, bytes, ...when });
       outcome = { first: kept.first, dropped: kept.first - state.first };
       return kept;
     });

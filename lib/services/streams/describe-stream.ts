@@ -4,6 +4,7 @@ import type { FormattedSetting } from '../../core/log/field-table.ts';
 import type { Offset, StreamId, StreamName } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import type { Restorable } from '../../core/log/restores.ts';
+import { agesWithUptime } from '../../core/log/retention.ts';
 import {
   effectiveSettings,
   formatSetting,
@@ -92,6 +93,7 @@ export async function describeStream(
       bytes: state.bytes,
       nowMs,
       isAgeInDoubt: isAged && isAgeInDoubt(await uptime.load(), nowMs),
+      uptime: agesWithUptime(name) ? await uptime.load() : undefined,
       holders,
     }),
     restores: state.restores,
