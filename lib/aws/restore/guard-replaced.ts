@@ -1,11 +1,21 @@
-/** Keeps a table that was replaced from deleting its successor's objects, and stops it (SPEC FD12, PROTOCOL R42). */
+/**
+ * Keeps a table from deleting the objects of another: a replaced table those of its successor, and a copy those of its
+ * original. It also stops a replaced table (SPEC FD12, PROTOCOL R42).
+ */
 import type { Maintenance } from '../../ports/maintenance.ts';
 import { ReplacedTable, unavailableError } from '../../ports/store-error.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Objects } from '../shared/objects.ts';
-import type { Table } from '../shared/table.ts';
+import type { Item, Table } from '../shared/table.ts';
 import { loadRecord, loadSuccessor } from './replacement-record.ts';
-import { loadStanding, markReplaced, storeName } from './table-standing.ts';
+import {
+  isUnrepairedCopy,
+  loadStanding,
+  markReplaced,
+  standingOf,
+  storeName,
+  unreplacedOriginals,
+} from './table-standing.ts';
 
 const ATTEMPTS_MAX = 4;
 
@@ -30,14 +40,20 @@ export async function markIfReplaced(named: NamedTable): Promise<string | undefi
   throw unavailableError(`the layout item of table ${name} conflicted ${ATTEMPTS_MAX} times`);
 }
 
+export interface ServingTable extends NamedTable {
+  readonly bucket: string;
+  /** The layout item as the layout guard has cached it. */
+  layoutItem(): Promise<Item | undefined>;
+}
+
 export class ReplacementGuard {
-  readonly #named: NamedTable;
+  readonly #named: ServingTable;
   readonly #telemetry: Pick<Telemetry, 'error'>;
   #hasName = false;
   /** Every deletion reads the record first, and fails if that read does. */
   readonly objects: Objects;
 
-  constructor(named: NamedTable, telemetry: Pick<Telemetry, 'error'>) {
+  constructor(named: ServingTable, telemetry: Pick<Telemetry, 'error'>) {
     const { objects } = named;
     this.#named = named;
     this.#telemetry = telemetry;
@@ -45,6 +61,7 @@ export class ReplacementGuard {
       ...objects,
       deleteMany: async (names, cause) => {
         if (cause !== 'request') await this.#refuseIfReplaced();
+        await this.#refuseIfCopy();
         await objects.deleteMany(names);
       },
     };
@@ -64,7 +81,8 @@ export class ReplacementGuard {
         const unread = await this.#refuseIfReplaced().then(() => 0, failure);
         const report = await maintenance.run(signal);
         const unnamed = await this.#ensureName().then(() => 0, failure);
-        return { ...report, failed: report.failed + unread + unnamed };
+        const copied = await this.#refuseIfCopy().then(() => 0, failure);
+        return { ...report, failed: report.failed + unread + unnamed + copied };
       },
     };
   }
@@ -77,14 +95,30 @@ export class ReplacementGuard {
     throw error;
   }
 
-  /** Lets the repair of a later copy find this table. */
+  /** A table is a copy from its creation, so the cached item can only refuse for too long. */
+  async #refuseIfCopy(): Promise<void> {
+    const { name, bucket, layoutItem } = this.#named;
+    const standing = standingOf(await layoutItem());
+    const [original] = unreplacedOriginals(standing, name);
+    if (original === undefined || (standing.storedBucket ?? bucket) !== bucket) return;
+    const fix = isUnrepairedCopy(standing, name)
+      ? 'stop all writers, and run varve audit --repair'
+      : `stop table ${original}, and run varve audit --replaces ${original}`;
+    throw unavailableError(
+      `table ${name} deletes no objects, because it is a copy of ${original} and has not taken over its bucket; unless this is a drill, ${fix}`,
+    );
+  }
+
+  /** Lets a later copy find this table, and tell whether it shares its bucket. */
   async #ensureName(): Promise<void> {
     if (this.#hasName) return;
-    const { name, table } = this.#named;
+    const { name, bucket, table } = this.#named;
     const standing = await loadStanding(table);
     if (standing.item === undefined) return;
+    const isStored = standing.storedName === name && standing.storedBucket === bucket;
     this.#hasName =
-      standing.storedName !== undefined ||
-      (await storeName(table, standing, { name, originals: [] }));
+      isStored ||
+      unreplacedOriginals(standing, name).length > 0 ||
+      (await storeName(table, standing, { name, bucket, originals: [] }));
   }
 }

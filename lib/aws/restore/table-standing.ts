@@ -1,7 +1,7 @@
 /**
- * What the layout item says about the table itself (PROTOCOL R42): `b` its lineage, `n` its name, `o` the tables that
- * it has yet to replace, `r` its successor, `u` its layout while it has one, and `g` a version of these. A restore copies
- * them all. The table must be unguarded, because the guard refuses a table that has a successor.
+ * What the layout item says about the table itself (PROTOCOL R42): `b` its lineage, `n` its name, `c` its bucket, `o` the
+ * tables that it has yet to replace, `r` its successor, `u` its layout while it has one, and `g` a version of these. A
+ * restore copies them all. The table must be unguarded, because the guard refuses a table that has a successor.
  */
 import {
   asText,
@@ -24,18 +24,24 @@ export interface Standing {
   readonly lineage: number | undefined;
   /** In a copy that was never repaired, this is the name of its original. */
   readonly storedName: string | undefined;
+  /** Until a copy has taken over, this is the bucket of its original. */
+  readonly storedBucket: string | undefined;
   readonly originals: readonly string[];
   readonly successor: string | undefined;
 }
 
 export async function loadStanding(table: Table): Promise<Standing> {
-  const item = await table.get(LAYOUT_KEY);
+  return standingOf(await table.get(LAYOUT_KEY));
+}
+
+export function standingOf(item: Item | undefined): Standing {
   const originals = item?.['o'] ? listOf(item, 'o') : [];
   return {
     item,
     layout: item ? numberOf(item, item['u'] ? 'u' : 'v') : 1,
     lineage: item?.['b'] && numberOf(item, 'b'),
     storedName: textIn(item, 'n'),
+    storedBucket: textIn(item, 'c'),
     originals: originals.map((name) => asText(name, () => 'the layout item')),
     successor: textIn(item, 'r'),
   };
@@ -43,6 +49,12 @@ export async function loadStanding(table: Table): Promise<Standing> {
 
 export function isUnrepairedCopy({ storedName }: Standing, name: string): boolean {
   return storedName !== undefined && storedName !== name;
+}
+
+/** The tables that still own the objects which this one refers to. */
+export function unreplacedOriginals(standing: Standing, name: string): readonly string[] {
+  const { storedName = name, originals } = standing;
+  return storedName === name ? originals : [storedName, ...originals];
 }
 
 export function markReplaced(table: Table, read: Standing, successor: string): Promise<boolean> {
@@ -57,12 +69,23 @@ export function clearMark(table: Table, read: Standing): Promise<boolean> {
   return change(table, read, { v: numberValue(read.layout), r: undefined, u: undefined });
 }
 
+interface Naming {
+  readonly name: string;
+  /** Without one, the stored bucket stays. */
+  readonly bucket?: string;
+  readonly originals: readonly string[];
+}
+
 export function storeName(
   table: Table,
   read: Standing,
-  { name, originals }: { readonly name: string; readonly originals: readonly string[] },
+  { name, bucket, originals }: Naming,
 ): Promise<boolean> {
-  return change(table, read, { n: textValue(name), o: listValue(...originals.map(textValue)) });
+  return change(table, read, {
+    n: textValue(name),
+    ...(bucket && { c: textValue(bucket) }),
+    o: listValue(...originals.map(textValue)),
+  });
 }
 
 /** Removes the attributes that are undefined. Returns false if the item has changed since it was read. */

@@ -19,6 +19,7 @@ import {
   loadStanding,
   type Standing,
   storeName,
+  unreplacedOriginals,
 } from './table-standing.ts';
 
 /** A table whose maintenance ran this recently is in use. */
@@ -61,14 +62,16 @@ export async function takeOver(
   const isReturn = successor !== undefined && !isCopy;
   if (isReturn && request.replaces.length === 0) throw new ReplacedTable(successor);
 
-  const given = [standing.storedName, ...standing.originals, ...request.replaces];
-  const originals = [...new Set(given)].flatMap((one) => (one && one !== name ? [one] : []));
+  const known = [...new Set(unreplacedOriginals(standing, name))].filter((one) => one !== name);
+  const originals = [...new Set([...known, ...request.replaces])].filter((one) => one !== name);
   const { owners, refusal } = await findOwners(context, { self, originals }, request);
   if (refusal && (isReturn || !request.isRepair)) throw new Error(`took nothing over: ${refusal}`);
   if (refusal === undefined) await recordTakeOver(objects, self, owners);
   // A copy can also have inherited the mark.
   await changeStanding(context, (read) => clearMark(table, read));
-  if (refusal) return { reports: [`took nothing over: ${refusal}`], pending: originals };
+  // A name that was refused may be a mistake, so it is kept only if the table knows no original.
+  const pending = known.length > 0 ? known : originals;
+  if (refusal) return { reports: [`took nothing over: ${refusal}`], pending };
   if (standing.storedName === undefined && originals.length === 0)
     return { reports: [UNKNOWN_ORIGINAL], pending: undefined };
   return {

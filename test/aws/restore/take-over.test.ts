@@ -9,7 +9,7 @@ import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
-import { createApi, START_MS } from '../../support/api.ts';
+import { createApi, type LocalApi, START_MS } from '../../support/api.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { ok } from '../../support/queues/queue-steps.ts';
 
@@ -49,8 +49,11 @@ async function createStage(name: string): Promise<void> {
 }
 
 /** A new instance, whose clock starts at the test's time. */
-function deploy(table: string) {
-  const openStore = (_, dependencies) => ({ ...openAws({ table }, dependencies), lanes: 'stream' });
+function deploy(table: string, bucket = 'shared') {
+  const openStore = (_, dependencies) => ({
+    ...openAws({ table, bucket }, dependencies),
+    lanes: 'stream',
+  });
   return createApi({ store: 'aws', startMs: nowMs, openStore });
 }
 
@@ -68,7 +71,9 @@ function open(table: string, replaces?: string) {
     meter: createPrometheusMeter(),
     telemetry: { error() {}, warn() {} },
   };
-  return openAwsAudit({ table }, dependencies, { replaces: replaces ? [replaces] : [] });
+  return openAwsAudit({ table, bucket: 'shared' }, dependencies, {
+    replaces: replaces ? [replaces] : [],
+  });
 }
 
 const repair = async (table: string, replaces?: string) =>
@@ -201,6 +206,56 @@ test.each([undefined, 'old'])(
     expect(await states()).toEqual({ old: 'drill', drill: 'serves' });
   },
 );
+
+/** Deletes the stream and its delayed message, in each way that deletes an object. */
+async function deleteEverything(api: LocalApi): Promise<void> {
+  const { items } = await ok(api, 'GET /v1/delayed?stream=s');
+  await ok(api, `DELETE /v1/delayed/${items[0].id}`);
+  await ok(api, `DELETE ${STREAM}`);
+  await api.clock.advance(3 * HOUR_MS);
+  await api.maintain();
+}
+
+test.each([
+  ['was never repaired', async () => {}, 'varve audit --repair'],
+  ['took nothing over', () => repair('drill'), '--replaces old'],
+])(
+  "FD12: a copy that %s deletes none of its original's objects, until it takes over",
+  async (_, prepare, fix) => {
+    await ok(deploy('old'), `POST ${STREAM}/messages`, { messages: [LARGE] });
+    await copy('old', 'drill', MINUTE_MS);
+    await prepare();
+    const names = objects.names();
+    const drill = deploy('drill');
+    await deleteEverything(drill);
+    expect(objects.names()).toEqual(names);
+    expect(await findings('old')).toBe('');
+    expect(drill.errors.at(-1).error.message).toContain(fix);
+
+    nowMs = drill.clock.nowMs();
+    await repair('drill');
+    await deploy('drill').maintain();
+    expect(objects.names()).toEqual(['replaced/old']);
+  },
+);
+
+test('FD12: a copy with a bucket of its own deletes its objects', async () => {
+  await ok(deploy('old'), `POST ${STREAM}/messages`, { messages: [LARGE] });
+  await copy('old', 'drill', MINUTE_MS);
+  await repair('drill');
+  const drill = deploy('drill', 'copied');
+  await deleteEverything(drill);
+  expect([objects.names(), drill.errors]).toEqual([[], []]);
+});
+
+test('FD13: a repair forgets a table that --replaces named by mistake', async () => {
+  await copy('old', 'new');
+  await createStage('other');
+  expect(await repair('new', 'other')).toContain('the maintenance of table other ran');
+  nowMs += HOUR_MS;
+  await repair('new');
+  expect(await states()).toEqual({ old: 'new', new: 'serves', other: 'serves' });
+});
 
 test.each([
   ['may be maintained by 0.5.0', () => setLayout('old', 10)],

@@ -44,6 +44,11 @@ export const RESTORE_MUTATIONS: readonly Mutation[] = [
       replace: '0',
     },
   ),
+  replacing('replaced-copy-deletes', "lets a drill's copy delete the objects of its original", {
+    file: 'guard-replaced.ts',
+    find: 'await this.#refuseIfCopy();',
+    replace: '',
+  }),
   replacing('replaced-late-mark', 'marks a table after the operator has returned to it', {
     file: 'table-standing.ts',
     find: "['g', 'v']",

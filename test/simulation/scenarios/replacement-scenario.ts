@@ -48,6 +48,8 @@ class ReplacementStage {
   readonly tables = new Set(NAMES.slice(0, 1));
   /** The first table, and those whose command has reported a takeover. */
   readonly heirs = new Set(this.tables);
+  /** The first table, and those that a record has named as a successor. */
+  readonly owned = new Set(this.tables);
   /** The step at which each record was written. */
   readonly replacedAt = new Map<string, number>();
   /** The tables of which the running command cannot know that they are idle, with the time until which that holds. */
@@ -64,6 +66,7 @@ class ReplacementStage {
       if (name === undefined) return;
       if (bytes === undefined) return void this.replacedAt.delete(name);
       this.replacedAt.set(name, world.trace.length);
+      this.owned.add(JSON.parse(new TextDecoder().decode(bytes)).by);
       if (nowMs() < (this.inUse.get(name) ?? 0)) this.#stopped = name;
     });
   }
@@ -102,10 +105,14 @@ function openService(stage: ReplacementStage, process: Process, name: string) {
     deleteMany(names: readonly string[]): Promise<void> {
       const isLate = (stage.replacedAt.get(name) ?? askedAt) < askedAt;
       demand(!isLate, 'DELETED_BY_REPLACED', () => name);
+      demand(stage.owned.has(name), 'DELETED_BY_COPY', () => name);
       return process.objects.deleteMany(names);
     },
   };
-  const guard = new ReplacementGuard({ name, table: unguarded, objects }, telemetry);
+  const guard = new ReplacementGuard(
+    { name, bucket: 'shared', table: unguarded, objects, layoutItem: check },
+    telemetry,
+  );
   async function maintain(hasGarbage: boolean): Promise<void> {
     async function run(): Promise<typeof NO_WORK> {
       await uptime.record();
