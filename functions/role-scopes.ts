@@ -1,10 +1,12 @@
 /** Gives the IAM role of a request the scopes in its Parameter Store parameter (SPEC A17). */
+
 import { LRUCache } from 'lru-cache';
 import { createSigner, sendPost } from '../lib/aws/sdk/signed-post.ts';
 import { type Principal, resolveScopes } from '../lib/core/access/permission.ts';
 import { isWaiting } from '../lib/core/clock-skew.ts';
 import type { Clock } from '../lib/ports/clock.ts';
 import { LogError } from '../lib/services/shared/log-error.ts';
+import { asFields } from '../lib/wire/fields.ts';
 
 export interface RoleSettings {
   /** A role's parameter is `PATH/ACCOUNT/ROLE`. */
@@ -44,7 +46,7 @@ export function createRoleScopes({ path, ...store }: RoleSettings, clock: Clock)
       return scopes;
     } catch (cause) {
       if (!known?.scopes || Math.abs(readMs - known.readMs) + RETRY_MS > STALE_MS_MAX)
-        throw new LogError(`cannot read the parameter ${name}: ${Object(cause).message}`, {
+        throw new LogError(`cannot read the parameter ${name}: ${asFields(cause)['message']}`, {
           code: 'unavailable',
           cause,
         });

@@ -1,4 +1,5 @@
 /** `varve/testing`: builds the event that a push target gets, with the service's own encoder (SPEC DV2). */
+
 import { invalid } from './client/client-error.ts';
 import { Message } from './client/message.ts';
 import { type Warn, warnOnConsole, warnOnce } from './client/options.ts';
@@ -9,6 +10,7 @@ import type { SuperStream } from './client/super-stream.ts';
 import { checkHeaders } from './core/log/header-warnings.ts';
 import { idPrefixOf } from './core/push/target.ts';
 import { sqsRecord } from './http/push/sqs-record.ts';
+import { asFields, type Fields } from './wire/fields.ts';
 import { decodeRecord, type WireRecord } from './wire/record.ts';
 import { VarintReader } from './wire/varint.ts';
 
@@ -137,8 +139,8 @@ function nameOf(source: string | { readonly name: string }): string {
 }
 
 function recordOf(given: PushedMessage, fieldPath: string, warn: Warn): WireRecord {
-  const { offset, attempt, ...fields }: PushedMessage = Object(given);
-  const message: OutgoingMessage = Object(given) instanceof Message ? given : fields;
+  const { offset, attempt, ...fields } = asFields(given) as Fields & PushedMessage;
+  const message: OutgoingMessage = asFields(given) instanceof Message ? given : fields;
   const { record } = prepareMessage(message, warn);
   checkHeaders(message.headers ?? {}, fieldPath, {
     add: (code, field, text) => warnOnce(warn, text, `${code} ${field}`),

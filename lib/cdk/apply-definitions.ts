@@ -3,10 +3,12 @@
  * and schedules that it set and that are no longer declared. It never deletes a stream, queue or group, and never fails a
  * rollback (SPEC CDK1).
  */
+
 import { env, stdout } from 'node:process';
 import timers from 'node:timers/promises';
 import { type Client, ClientError, connect } from '../client/connect.ts';
 import { signedFetch } from '../client/lambda.ts';
+import { asFields, type JsonWithRaw } from '../wire/fields.ts';
 import { changesOf, destinationOf, isBrokerExport } from './changed-definitions.ts';
 import { type Changes, entriesOf, inStoredSpelling, nameOf, type Sections } from './definitions.ts';
 import { type KeptReporter, mayTighten, withoutTightening } from './rollback-limits.ts';
@@ -78,7 +80,7 @@ export async function handler(event: ResourceEvent): Promise<void> {
     const stack = RequestType === 'Create' ? NEW_STACK : await stateOf(StackId);
     isRollback = stack.isRollback;
     for (const step of await stepsOf(event, stack))
-      await retried(step, (error) => Object(error).status === 403).catch((error: Error) => {
+      await retried(step, (error) => asFields(error)['status'] === 403).catch((error: Error) => {
         if (!isRollback) throw error;
         log({ event: 'rollback_incomplete', reason: error.message });
       });
@@ -185,7 +187,7 @@ async function isTableReplaced(event: ResourceEvent, stack: StackState): Promise
 function parse(document: string): Sections {
   return JSON.parse(document, (_, value, context?: { source?: string }) =>
     Number.isInteger(value) && !Number.isSafeInteger(value)
-      ? Object(JSON).rawJSON(context?.source)
+      ? (JSON as JsonWithRaw).rawJSON(context?.source)
       : value,
   );
 }

@@ -1,10 +1,11 @@
 /** Reduces a deployment to what it changes in the definitions, so that changes made through the API stay (SPEC CDK3). */
+
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { parseDuration } from '../core/log/duration.ts';
-import { isFields } from '../core/log/field-table.ts';
 import { brokerOf } from '../core/policies/broker-definitions.ts';
 import { PUSH_FIELDS } from '../core/push/parse-target.ts';
+import { asFields, isFields } from '../wire/fields.ts';
 import {
   type Changes,
   type Fields,
@@ -160,13 +161,13 @@ function changedPartitions(
   deployment: Deployment,
 ): Fields[] {
   // The import would generate another signing key for each partition.
-  const hasKey = partitions.some(({ live }) => Object(live?.['push']).url);
+  const hasKey = partitions.some(({ live }) => asFields(live?.['push'])['url']);
   const secrets = [`whsec_${randomBytes(SECRET_BYTES).toString('base64')}`];
   return partitions.flatMap(({ stream, live }) => {
     const entry = changedEntry('groups', { ...declared, live }, deployment);
     if (entry === undefined) return [];
-    const target = Object(entry['push']);
-    const needsKey = target.url && !target.secrets && !hasKey;
+    const target = asFields(entry['push']);
+    const needsKey = target['url'] && !target['secrets'] && !hasKey;
     const push = needsKey ? { ...target, secrets } : entry['push'];
     return { ...entry, super_stream: undefined, stream, push };
   });

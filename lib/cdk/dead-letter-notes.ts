@@ -2,11 +2,12 @@
 
 import { deadEndWarnings } from '../core/dead-letters/dead-end-warnings.ts';
 import type { DeadEndCause } from '../core/dead-letters/dead-ends.ts';
-import { isFields, tryParse } from '../core/log/field-table.ts';
+import { tryParse } from '../core/log/field-table.ts';
 import type { Definitions, DefinitionsDocument } from '../core/policies/definitions.ts';
 import { parseDefinitions } from '../core/policies/parse-definitions.ts';
 import { planDeadLetters } from '../core/policies/planned-dead-letters.ts';
 import { planStreams } from '../core/policies/planned-streams.ts';
+import { isFields } from '../wire/fields.ts';
 import { type Fields, finish, type Sections } from './definitions.ts';
 
 /** These have no bearing on a route, and need more than JSON to be parsed. */

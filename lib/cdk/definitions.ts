@@ -3,7 +3,7 @@
 import type { EXCHANGE_FIELDS } from '../core/exchanges/parse-exchange.ts';
 import { GROUP_ALIASES, type GROUP_INPUT } from '../core/groups/parse-group.ts';
 import { type AliasTable, withoutAliases } from '../core/log/field-aliases.ts';
-import { type DeclaredOf, type FieldTable, isFields, tryParse } from '../core/log/field-table.ts';
+import { type DeclaredOf, type FieldTable, tryParse } from '../core/log/field-table.ts';
 import type { STREAM_FIELDS } from '../core/log/settings.ts';
 import { type BINDING_FIELDS, parseDefinitions } from '../core/policies/parse-definitions.ts';
 import type { POLICY_FIELDS } from '../core/policies/policy.ts';
@@ -15,6 +15,7 @@ import {
   partitionName,
   type SuperStreamName,
 } from '../core/super-streams/super-stream.ts';
+import { asFields, isFields } from '../wire/fields.ts';
 
 /** Fields as in the HTTP API, in snake_case. */
 export type Fields = { readonly [field: string]: unknown };
@@ -145,8 +146,9 @@ export function definitionErrors(
   let entries = Object.entries(sections).flatMap(([section, all]) =>
     all.map((entry, at) => {
       isPartial = false;
-      const fields = Object(known(entry, ''));
-      if (section === 'groups' && 'filter' in fields) fields.filter = JSON.stringify(fields.filter);
+      const fields = { ...asFields(known(entry, '')) };
+      if (section === 'groups' && 'filter' in fields)
+        fields['filter'] = JSON.stringify(fields['filter']);
       return { section, path: `${section}[${at}]`, fields, isPartial };
     }),
   );

@@ -1,4 +1,5 @@
 /** Keeps a rollback from tightening a setting that removes messages, because nobody chose to remove them (SPEC CDK3). */
+
 import type { ImportResult } from '../client/connect.ts';
 import { parseDuration } from '../core/log/duration.ts';
 import {
@@ -9,6 +10,7 @@ import {
   type ResourceKind,
   settingName,
 } from '../core/policies/policy.ts';
+import { asFields } from '../wire/fields.ts';
 import {
   type Changes,
   type Fields,
@@ -127,7 +129,7 @@ function valuesOf(applied: ReturnType<PolicyMatcher> = {}): Fields {
 }
 
 function definitionOf({ definition = {} }: Fields): Fields {
-  const entries = Object.entries(Object(definition));
+  const entries = Object.entries(asFields(definition));
   return Object.fromEntries(entries.map(([key, value]) => [settingName(key), value]));
 }
 

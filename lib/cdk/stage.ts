@@ -440,7 +440,8 @@ function timeoutFor(target: IFunction, given: unknown): string | undefined {
   const noteRepeats = (problem: string) =>
     note(target, 'timeout', `Varve may repeat a call that is still running: ${problem}`);
   // An alias or a version has its function in `lambda`.
-  const resource = (Object(target).lambda ?? target).node.defaultChild;
+  const { lambda = target } = target as IFunction & { readonly lambda?: IFunction };
+  const resource = lambda.node.defaultChild as { readonly timeout?: number } | undefined;
   const seconds = resource && (resource.timeout ?? 3);
   if (seconds === undefined || Token.isUnresolved(seconds)) {
     if (!given)

@@ -1,4 +1,5 @@
 /** `varve/cdk`: adds the template of `varve template` to a CDK stack, and applies definitions when it is deployed. */
+
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,13 +14,14 @@ import {
   Token,
 } from 'aws-cdk-lib';
 import type { CfnTable } from 'aws-cdk-lib/aws-dynamodb';
-import { type CfnRole, PolicyStatement } from 'aws-cdk-lib/aws-iam';
+import { type CfnManagedPolicy, type CfnRole, PolicyStatement } from 'aws-cdk-lib/aws-iam';
 import type { CfnFunction } from 'aws-cdk-lib/aws-lambda';
 import { Asset } from 'aws-cdk-lib/aws-s3-assets';
 import { CfnInclude } from 'aws-cdk-lib/cloudformation-include';
 import type { Construct } from 'constructs';
 import { parse } from 'yaml';
 import { capacityWarning } from '../core/log/auto-express-setting.ts';
+import { asFields } from '../wire/fields.ts';
 import type { Fields } from './definitions.ts';
 import { deployedUrlOnEmulator } from './emulator-url.ts';
 import { allow, built, functionArn, type StageProps, VarveStage } from './stage.ts';
@@ -100,7 +102,7 @@ export class Varve extends VarveStage {
   }
 
   protected override clientStatements(): PolicyStatement[] {
-    const { policyDocument } = Object(this.resources.getResource('ClientPolicy'));
+    const { policyDocument } = this.resources.getResource('ClientPolicy') as CfnManagedPolicy;
     // The statement for the HTTP API is AWS::NoValue without one.
     return policyDocument.Statement.filter((one: Fields) => one['Action']).map((one: Fields) =>
       PolicyStatement.fromJson({ ...one, Resource: Token.asString(one['Resource']) }),
@@ -137,7 +139,7 @@ export class Varve extends VarveStage {
     table.addPropertyDeletionOverride('DeletionProtectionEnabled');
     // At synthesis, because the application can change the table through `resources`.
     const produce = () => {
-      const rendered = resolve(Object(table)._toCloudFormation()).Resources;
+      const rendered = resolve((table as Renderable)._toCloudFormation()).Resources;
       const { Properties } = rendered[resolve(table.logicalId)];
       const isOn = resolve(Properties.DeletionProtectionEnabled ?? table.deletionProtectionEnabled);
       // An update of the table may reset the protection, so it must also update the custom resource.
@@ -149,17 +151,17 @@ export class Varve extends VarveStage {
     const { apply, resource } = this.applyDefinitions({ Table });
     apply.addToRolePolicy(allow(['dynamodb:DescribeTable', 'dynamodb:UpdateTable'], table.attrArn));
     const visit = () => {
-      const key = Object(table.sseSpecification).kmsMasterKeyId;
+      const { kmsMasterKeyId: key } = asFields(table.sseSpecification);
       // A policy needs the key's ARN, but a table also takes an id or an alias.
       const isArn = /:key\/|"Arn"/.test(JSON.stringify(resolve(key)));
-      const decrypt = allow(['kms:Decrypt'], isArn ? key : '*');
+      const decrypt = allow(['kms:Decrypt'], isArn ? (key as string) : '*');
       decrypt.addCondition('StringLike', { 'kms:ViaService': 'dynamodb.*' });
       if (key) apply.addToRolePolicy(decrypt);
     };
     Aspects.of(table).add({ visit }, { priority: AspectPriority.MUTATING });
     const { permissionsBoundary } = this.resources.getResource('PushRole') as CfnRole;
     if (typeof resolve(permissionsBoundary) === 'string')
-      Object(apply.role?.node.defaultChild).permissionsBoundary = permissionsBoundary;
+      Object.assign(asFields(apply.role?.node.defaultChild), { permissionsBoundary });
     for (const [id, { Type }] of Object.entries(this.#template.Resources)) {
       if (Type.startsWith('AWS::Lambda::'))
         resource.node.addDependency(this.resources.getResource(id));
@@ -203,6 +205,18 @@ function checkNumbers(declared: Template['Parameters'], values: Fields): void {
     throw new Error('set parameters.TableReadUnits and TableWriteUnits both above 0, or both to 0');
 }
 
+/** CDK has no public way to get a resource's properties with its overrides. */
+type Renderable = CfnTable & { _toCloudFormation(): unknown };
+
+/** The functions that the template's conditions use. */
+interface ConditionNode {
+  readonly Ref?: string;
+  readonly 'Fn::Sub'?: string;
+  readonly 'Fn::Not'?: readonly unknown[];
+  readonly 'Fn::Equals'?: readonly unknown[];
+  readonly 'Fn::And'?: readonly unknown[];
+}
+
 /** Decides the conditions first, because CDK warns about constant ones, which fails `cdk synth --strict`. */
 function include(
   scope: Construct,
@@ -210,12 +224,18 @@ function include(
   parameters: Fields,
 ): CfnInclude {
   const evaluate = (node: unknown): unknown => {
-    const { Ref, 'Fn::Sub': text, 'Fn::Not': not, 'Fn::Equals': equals } = Object(node);
-    const { 'Fn::And': all } = Object(node);
+    const {
+      Ref,
+      'Fn::Sub': text,
+      'Fn::Not': not,
+      'Fn::Equals': equals,
+    }: ConditionNode = asFields(node);
+    const { 'Fn::And': all }: ConditionNode = asFields(node);
     if (all) return all.every(evaluate);
     if (not) return !evaluate(not[0]);
     if (equals) return evaluate(equals[0]) === evaluate(equals[1]);
-    if (text) return text.replace(/\$\{(\w+)\}/g, (_: string, name: string) => parameters[name]);
+    if (text)
+      return text.replace(/\$\{(\w+)\}/g, (_: string, name: string) => String(parameters[name]));
     if (!Ref && typeof node === 'object')
       throw new Error(`the template has an unsupported condition: ${JSON.stringify(node)}`);
     return String(Ref ? parameters[Ref] : node);

@@ -4,6 +4,7 @@ import { Command, CommanderError } from 'commander';
 import { ClientError } from '../client/client-error.ts';
 import { printableLines } from '../core/quote.ts';
 import { VERSION } from '../version.ts';
+import { asFields } from '../wire/fields.ts';
 import { addConsole } from './commands/console.ts';
 import { addConsumers } from './commands/consumers.ts';
 import { addCopy } from './commands/copy.ts';
@@ -101,7 +102,7 @@ export async function run(args: readonly string[], host: Host): Promise<number> 
 async function report(error: unknown, context: Context, command: Command): Promise<number> {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT.usage;
   const message = error instanceof Error ? error.message : String(error);
-  const cause = error instanceof ClientError ? error : Object(error).cause;
+  const cause = error instanceof ClientError ? error : asFields(error)['cause'];
   if (!(cause instanceof ClientError)) {
     context.warn(message);
     return error instanceof UsageError ? EXIT.usage : EXIT.failed;

@@ -2,6 +2,7 @@
  * Ends a Lambda instance whose handlers outlive their call (SPEC LR18). Lambda freezes an instance after its response,
  * so they would resume during a later call. After an exit, it starts a new process.
  */
+import { nodeProcess } from './node-types.ts';
 import type { Warn } from './options.ts';
 import type { Timer } from './timer.ts';
 
@@ -23,7 +24,7 @@ const abandoned = new Set<RunningHandler>();
 
 /** Call at the start of each call. Undefined where nothing may restart the process. */
 export function lambdaGuard(timer: Timer, warn: Warn): InstanceGuard | undefined {
-  const host: Process | undefined = Object(globalThis).process;
+  const host: Process | undefined = nodeProcess();
   return host && restartsAfterExit(host) ? new InstanceGuard(host, timer, warn) : undefined;
 }
 

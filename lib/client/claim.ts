@@ -3,6 +3,7 @@
  * acknowledged. Settlements run in sequence because the server recognizes a retry only of a claim's latest settlement;
  * retrying an earlier one would report the claim as lost (SPEC S2, S3).
  */
+import { asFields } from '../wire/fields.ts';
 import { ClientError, invalid } from './client-error.ts';
 import { askGroup, type GroupPlace, ignored } from './group-request.ts';
 import type { Duration, Terms } from './group-settings.ts';
@@ -131,7 +132,7 @@ export class HeldClaim implements Claim {
     return this.#return('nack', messages.filter(this.isOpen), () => {
       const write = isQueue ? writeRequeue : writeRejection;
       const bodies = rejections.map((rejection) => write(normalize.nack(rejection, warn)));
-      const { reason, error_type: _, ...withoutReason } = Object(bodies.at(-1));
+      const { reason, error_type: _, ...withoutReason } = asFields(bodies.at(-1));
       // The queues of an older server refuse a reason.
       return isQueue && reason !== undefined ? [...bodies, withoutReason] : bodies;
     });
@@ -230,7 +231,7 @@ export class HeldClaim implements Claim {
     } catch (error) {
       if (!isRefusal(error)) throw error;
       // An older server does not know the error's type.
-      if (error.details['field'] === 'error_type' && Object(body).error_type !== undefined) {
+      if (error.details['field'] === 'error_type' && asFields(body)['error_type'] !== undefined) {
         const untyped = [body, ...others].map((one) => ({ ...one, error_type: undefined }));
         return await this.#settleByAny(what, messages, untyped);
       }

@@ -5,6 +5,7 @@
 
 import { badAnswer, ClientError } from './client-error.ts';
 import { explainOlderServer } from './idempotency.ts';
+import { nodeProcess } from './node-types.ts';
 import { type BatchEntry, encodeBatch, entryBytes, parseObject } from './publish-batch.ts';
 import { sharePause } from './retry.ts';
 import type { Timer } from './timer.ts';
@@ -273,7 +274,7 @@ export function isPlainFetch(given: typeof fetch | undefined): boolean {
   const send = given ?? fetch;
   if ('signsFor' in send) return isPlainFetch(send.signsFor as typeof fetch | undefined);
   if (send !== fetch || !isBuiltIn(send)) return false;
-  const { process } = Object(globalThis);
+  const process = nodeProcess();
   const channels = process?.getBuiltinModule?.('node:diagnostics_channel');
   return channels ? !channels.hasSubscribers('undici:request:create') : !process?.versions?.node;
 }

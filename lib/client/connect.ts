@@ -3,6 +3,7 @@
  * streams and one timer, so it runs in Node 20 and newer, browsers, Bun, Deno and Cloudflare Workers.
  */
 
+import { asFields } from '../wire/fields.ts';
 import { invalid } from './client-error.ts';
 import { isPlainFetch, PublishCombiner } from './combine-publishes.ts';
 import {
@@ -229,7 +230,7 @@ export function connect(options: ConnectOptions = {}): Client {
     group(input) {
       const settings = normalize.group(input, warn);
       const source =
-        'superStream' in Object(settings) && !('stream' in settings) ? 'superStream' : 'stream';
+        'superStream' in asFields(settings) && !('stream' in settings) ? 'superStream' : 'stream';
       return new Group(tools, requiring(settings, source, 'name'));
     },
   };
@@ -375,7 +376,7 @@ function mayShareRequests(
 
 /** JavaScript callers have no type check, and often pass a name in place of the options. */
 function requiring<Options>(options: Options, ...fields: readonly string[]): Options {
-  const field = fields.find((name) => typeof Object(options)[name] !== 'string');
+  const field = fields.find((name) => typeof asFields(options)[name] !== 'string');
   if (field === undefined) return options;
   throw invalid(
     field,

@@ -1,4 +1,5 @@
 /** Turns the description of a resource back into its declaration, so that it can be declared again. */
+import { asFields } from '../wire/fields.ts';
 import { apiFields } from './options.ts';
 
 type Fields = { readonly [name: string]: unknown };
@@ -50,7 +51,7 @@ const REPORT_FIELDS: Readonly<Record<string, string>> = {
 };
 
 export function isDescription(kind: keyof typeof FORMS, given: object): boolean {
-  const has = (name: string): boolean => Object(given)[name] !== undefined;
+  const has = (name: string): boolean => asFields(given)[name] !== undefined;
   return FORMS[kind].evidence.some((names) => names.split(' ').every(has));
 }
 
@@ -62,8 +63,8 @@ export function declarationOf(kind: keyof typeof FORMS, given: object): Fields {
   const mistakes: Record<string, unknown> = {};
   for (const name of `${COMMON} ${FORMS[kind].reported}`.split(' ')) {
     const proof = REPORT_FIELDS[name];
-    if (proof && fields[name] && !(proof in Object(fields[name]))) mistakes[name] = fields[name];
+    if (proof && fields[name] && !(proof in asFields(fields[name]))) mistakes[name] = fields[name];
     delete fields[name];
   }
-  return { ...mistakes, ...Object(settings), ...fields };
+  return { ...mistakes, ...asFields(settings), ...fields };
 }

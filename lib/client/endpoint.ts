@@ -5,6 +5,7 @@ import { headerFields } from './header-fields.ts';
 import { isAwsEndpoint } from './hosts.ts';
 import { signedFetch } from './lambda.ts';
 import { nodeTransport } from './node-transport.ts';
+import { nodeProcess } from './node-types.ts';
 import { type Warn, warnOnConsole } from './options.ts';
 import { loginOf, type TokenSource, withLogin, withToken } from './token.ts';
 
@@ -27,7 +28,7 @@ interface EndpointOptions {
 const URL_RULE =
   "must be a valid URL that starts with http:// or https://, as in connect({ url: 'http://127.0.0.1:4600' })";
 
-const variable = (name: string): string | undefined => Object(globalThis).process?.env?.[name];
+const variable = (name: string): string | undefined => nodeProcess()?.env?.[name];
 
 /** Checks the options at once, but settles on a `VARVE_URL` only when the result is first called. */
 export function endpointOf(options: EndpointOptions): () => Endpoint {

@@ -1,4 +1,5 @@
 /** Lets a described message be sent again as it was stored, although `JSON.parse` rounds its long numbers. */
+import { asFields } from '../wire/fields.ts';
 import { membersOf, textOf } from './message-object.ts';
 
 interface Source {
@@ -48,7 +49,7 @@ export function exactJsonOf(message: { readonly json: unknown }): unknown {
 function boxedNumberOf(value: unknown, text: string): [symbol, object][] {
   const unchanged = JSON.stringify(value);
   if (typeof value !== 'number' || unchanged === text) return [];
-  const boxed: object = Object(value);
+  const boxed: object = asFields(value);
   sources.set(boxed, { text, unchanged });
   return [[BOXED_NUMBER, boxed]];
 }

@@ -1,4 +1,5 @@
 /** Group settings and status, converted to and from the API's JSON (SPEC S1, S7-S10, S13, S14, S16). */
+import { asFields } from '../wire/fields.ts';
 import { badAnswer, invalid } from './client-error.ts';
 import { type Duration, millisecondsOf } from './duration.ts';
 import type { FilterOptions } from './filter.ts';
@@ -73,7 +74,7 @@ export type WithFailureSetting<Settings> = Settings &
 
 /** JSON leaves a function out, so the server cannot report it. */
 export function warnOfCallback(settings: object, warn: Warn = warnOnConsole): void {
-  if (typeof Object(settings).onFailure !== 'function') return;
+  if (typeof asFields(settings)['onFailure'] !== 'function') return;
   warnOnce(
     warn,
     "ignoring a function as a group's onFailure, which is 'continue' or 'hold'; pass the callback to work(), handler() or webhook()",

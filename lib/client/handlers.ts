@@ -1,5 +1,6 @@
 /** Turns the function that `work` takes into a push target: a Lambda handler or a webhook (SPEC LR15, LR16). */
 
+import { asFields } from '../wire/fields.ts';
 import { lambdaGuard } from './abandoned-work.ts';
 import { BlockedQueue, isRepeatedFailure } from './blocked-queue.ts';
 import { invalid } from './client-error.ts';
@@ -54,7 +55,7 @@ const BODY_USED =
 const NO_SECRET = "the secret function of webhook() must return the push target's whsec_… key";
 
 function isWebRequest(request: unknown): request is Request {
-  return typeof Object(request).headers?.get === 'function';
+  return typeof asFields(asFields(request)['headers'])['get'] === 'function';
 }
 
 type MessageSource = PushSource & Pick<DeliveryTools, 'retrying' | 'warn'>;

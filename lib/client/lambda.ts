@@ -5,6 +5,7 @@
 import { ClientError } from './client-error.ts';
 import { headerFields } from './header-fields.ts';
 import { isLoopback, REGION } from './hosts.ts';
+import { nodeProcess } from './node-types.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -31,7 +32,7 @@ export interface SigningDefaults {
   readonly remedy: string;
 }
 
-const variable = (name: string): string | undefined => Object(globalThis).process?.env?.[name];
+const variable = (name: string): string | undefined => nodeProcess()?.env?.[name];
 
 const ENVIRONMENT: SigningDefaults = {
   async credentials() {
@@ -210,12 +211,12 @@ const utf8 = (text: string): Bytes => new TextEncoder().encode(text);
 const hex = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 
-/** Several times cheaper than Web Crypto, which Node runs on other threads. A bundler sees no import. */
-const nodeCrypto = () => globalThis.process?.getBuiltinModule?.('node:crypto');
+/** Several times cheaper than Web Crypto, which Node runs on other threads. */
+const nodeCrypto = () => nodeProcess()?.getBuiltinModule?.('node:crypto');
 
 async function sha256(bytes: Bytes): Promise<string> {
   const node = nodeCrypto();
-  if (node) return node.createHash('sha256').update(bytes).digest('hex');
+  if (node) return hex(node.createHash('sha256').update(bytes).digest());
   return hex(new Uint8Array(await globalThis.crypto.subtle.digest('SHA-256', bytes)));
 }
 

@@ -2,6 +2,7 @@
  * The receive loop of a group member. Each request settles the previous claim and is retried under the same request id
  * (SPEC S2). On exit the member acknowledges finished messages, releases the rest and leaves (SPEC S16, S18).
  */
+import { asFields } from '../wire/fields.ts';
 import { WAIT_SECONDS_MAX } from '../wire/request-limits.ts';
 import { BlockedQueue, isRepeatedFailure } from './blocked-queue.ts';
 import { HeldClaim, isLost } from './claim.ts';
@@ -281,7 +282,7 @@ export class Member {
     try {
       await claim.release(unstarted);
     } catch (error) {
-      if (Object(error).status !== 404) throw error;
+      if (asFields(error)['status'] !== 404) throw error;
       // A server before 0.2.0 returns messages only when their member leaves.
       await claim.ack();
       await leave(this.#persistent, this.#name);

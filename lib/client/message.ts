@@ -3,6 +3,7 @@
  * whole page.
  */
 
+import { asFields } from '../wire/fields.ts';
 import { scanFields } from '../wire/json-text.ts';
 import type { WireRecord } from '../wire/record.ts';
 import { parseTraceparent, parseTracestate } from '../wire/trace-context.ts';
@@ -60,8 +61,8 @@ export class Message<Payload = unknown> {
     } catch (error) {
       // A handler's failure is stored with its offset, and equal failures must keep equal reasons.
       if ('attempt' in this || this.offset < 0) throw error;
-      const Class = Object(error).name === 'TypeError' ? TypeError : SyntaxError;
-      throw new Class(`${Object(error).message} (at offset ${this.offset})`, { cause: error });
+      const Class = asFields(error)['name'] === 'TypeError' ? TypeError : SyntaxError;
+      throw new Class(`${asFields(error)['message']} (at offset ${this.offset})`, { cause: error });
     }
   }
 

@@ -1,5 +1,6 @@
 /** Nack options, and the error that a handler throws to set them (SPEC S7). */
 
+import { asFields } from '../wire/fields.ts';
 import { markClass } from './class-mark.ts';
 import type { Duration } from './group-settings.ts';
 
@@ -54,7 +55,7 @@ function isError(value: unknown): value is Error {
 function reasonOf(thrown: unknown): string {
   if (isError(thrown)) return String(thrown.message || thrown.name);
   const text = String(thrown);
-  return text.startsWith('[object ') ? String(Object(thrown).message || text) : text;
+  return text.startsWith('[object ') ? String(asFields(thrown)['message'] || text) : text;
 }
 
 /** Never throws, whatever a handler threw. */
@@ -84,6 +85,6 @@ export function writeRejection({ delay, terminal, reason = '', errorType }: Reje
 }
 
 export function writeRequeue({ terminal, ...rejection }: Rejection): object {
-  const { delay, reason, error_type } = Object(writeRejection(rejection));
+  const { delay, reason, error_type } = asFields(writeRejection(rejection));
   return { requeue: !terminal, delay, reason: reason || undefined, error_type };
 }

@@ -2,29 +2,28 @@
  * Sends requests through `node:http` and `node:https` (SPEC LR24). Node loads its `fetch` on first use, which costs a
  * function more than the rest of its start. The modules are not imported, so a bundle for a browser needs none.
  */
+
 import { invalid } from './client-error.ts';
 import { headerFields } from './header-fields.ts';
+import {
+  type Agent,
+  type HttpModule,
+  type Incoming,
+  type LoadModule,
+  nodeProcess,
+  type Socket,
+} from './node-types.ts';
 
-function loadModules() {
-  const { process } = globalThis;
-  if (typeof process?.getBuiltinModule !== 'function')
-    throw invalid(
-      'transport',
-      "transport 'node' needs Node 20.16, 22.3 or later; in another runtime, leave the option out",
-    );
-  return {
-    'http:': () => process.getBuiltinModule('node:http'),
-    'https:': () => process.getBuiltinModule('node:https'),
-    stream: () => process.getBuiltinModule('node:stream'),
-    channels: () => process.getBuiltinModule('node:diagnostics_channel'),
-  };
+function moduleLoader(): LoadModule {
+  const process = nodeProcess();
+  if (process?.getBuiltinModule) return process.getBuiltinModule.bind(process);
+  throw invalid(
+    'transport',
+    "transport 'node' needs Node 20.16, 22.3 or later; in another runtime, leave the option out",
+  );
 }
 
-type Modules = ReturnType<typeof loadModules>;
-type Http = ReturnType<Modules['http:']>;
-type Agent = InstanceType<Http['Agent']>;
-type Incoming = InstanceType<Http['IncomingMessage']>;
-type Protocol = 'http:' | 'https:';
+type Protocol = 'node:http' | 'node:https';
 
 /** Also bounds the time to connect. */
 const IDLE_MS_MAX = 10_000;
@@ -44,9 +43,9 @@ class Pool {
   readonly #freedMs = new WeakMap<object, number>();
   readonly #idleMsMax = new WeakMap<object, number>();
 
-  constructor(module: Pick<Http, 'Agent'>) {
+  constructor(module: HttpModule) {
     this.agent = new module.Agent({ keepAlive: true, timeout: IDLE_MS_MAX });
-    this.agent.on('free', (socket: object) => this.#freedMs.set(socket, wallMs()));
+    this.agent.on('free', (socket) => this.#freedMs.set(socket, wallMs()));
   }
 
   noteResponse({ socket, headers }: Incoming): void {
@@ -68,7 +67,7 @@ class Pool {
     for (const socket of this.#idle()) socket.destroy();
   }
 
-  #idle(): readonly Incoming['socket'][] {
+  #idle(): readonly Socket[] {
     return Object.values(this.agent.freeSockets).flatMap((sockets) => sockets ?? []);
   }
 }
@@ -81,12 +80,12 @@ class NodeResponse implements Pick<Response, 'ok' | 'status' | 'arrayBuffer' | '
   readonly status: number;
   readonly headers: Pick<Headers, 'get' | 'has'>;
   readonly #incoming: Incoming;
-  readonly #modules: Modules;
+  readonly #load: LoadModule;
   #body: unknown;
 
-  constructor(incoming: Incoming, modules: Modules) {
+  constructor(incoming: Incoming, load: LoadModule) {
     this.#incoming = incoming;
-    this.#modules = modules;
+    this.#load = load;
     this.status = incoming.statusCode ?? 0;
     this.ok = this.status >= 200 && this.status < 300;
     this.headers = {
@@ -96,7 +95,7 @@ class NodeResponse implements Pick<Response, 'ok' | 'status' | 'arrayBuffer' | '
   }
 
   get body(): unknown {
-    this.#body ??= this.#modules.stream().Readable.toWeb(this.#incoming);
+    this.#body ??= this.#load('node:stream').Readable.toWeb(this.#incoming);
     return this.#body;
   }
 
@@ -121,7 +120,7 @@ class NodeResponse implements Pick<Response, 'ok' | 'status' | 'arrayBuffer' | '
     return new Promise((resolve, reject) => {
       const fail = (): void => reject(new Error('the connection ended within the response'));
       if (incoming.destroyed) return fail();
-      incoming.on('data', (piece: Uint8Array) => pieces.push(piece));
+      incoming.on('data', (piece) => pieces.push(piece));
       incoming.on('end', () => resolve(pieces));
       incoming.on('close', () => incoming.readableEnded || fail());
     });
@@ -132,10 +131,10 @@ class NodeResponse implements Pick<Response, 'ok' | 'status' | 'arrayBuffer' | '
  * Stands in for `fetch` inside the client, which passes a string as the URL and bytes as the body. It follows no redirect.
  */
 export function nodeTransport(): typeof fetch {
-  const modules = loadModules();
+  const load = moduleLoader();
   const send = (input: string, init: RequestInit = {}): Promise<NodeResponse> =>
     new Promise((resolve, reject) =>
-      start(modules, { ...init, url: new URL(input), resolve, reject }),
+      start(load, { ...init, url: new URL(input), resolve, reject }),
     );
   return send as unknown as typeof fetch;
 }
@@ -146,11 +145,11 @@ interface Exchange extends RequestInit {
   reject(error: unknown): void;
 }
 
-function start(modules: Modules, exchange: Exchange): void {
+function start(load: LoadModule, exchange: Exchange): void {
   const { url, method = 'GET', signal, resolve, reject } = exchange;
   signal?.throwIfAborted();
-  const protocol = url.protocol === 'http:' ? 'http:' : 'https:';
-  const module = modules[protocol]();
+  const protocol = protocolOf(url.href);
+  const module = load(protocol);
   pools[protocol] ??= new Pool(module);
   const pool = pools[protocol];
   pool.discardStale();
@@ -173,15 +172,19 @@ function start(modules: Modules, exchange: Exchange): void {
     if (request.socket?.connecting)
       request.destroy(Object.assign(new Error('connecting timed out'), { syscall: 'connect' }));
   });
-  request.on('error', (cause: NodeJS.ErrnoException) => {
+  request.on('error', (cause) => {
     if (DEAD_CONNECTION.has(cause.code) && !signal?.aborted) pool.discardAll();
     reject(new TypeError('the request failed', { cause }));
   });
   request.on('response', (incoming) => {
     pool.noteResponse(incoming);
-    resolve(new NodeResponse(incoming, modules));
+    resolve(new NodeResponse(incoming, load));
   });
   request.end(body);
+}
+
+function protocolOf(url: string): Protocol {
+  return url.startsWith('http:') ? 'node:http' : 'node:https';
 }
 
 /** The source text of Node's own `request` functions. */
@@ -189,9 +192,9 @@ const NODE_REQUEST = /^function request\(.*(?:new |ReflectConstruct\()ClientRequ
 
 /** Whether no tracer or mock sees the requests, so that the publishes of several callers may share one. */
 export function isPlainNode(url: string): boolean {
-  const modules = loadModules();
-  const { request } = modules[url.startsWith('http:') ? 'http:' : 'https:']();
-  const { hasSubscribers } = modules.channels();
+  const load = moduleLoader();
+  const { request } = load(protocolOf(url));
+  const { hasSubscribers } = load('node:diagnostics_channel');
   return (
     NODE_REQUEST.test(Function.prototype.toString.call(request)) &&
     !['created', 'start'].some((event) => hasSubscribers(`http.client.request.${event}`))

@@ -1,4 +1,5 @@
 /** Serves a webhook in `node:http`, Express and Fastify, without importing any of them (SPEC LR16). */
+import { asFields } from '../wire/fields.ts';
 import { invalid } from './client-error.ts';
 import { ignored } from './group-request.ts';
 import type { Warn } from './options.ts';
@@ -34,7 +35,7 @@ export async function serveNode(
   response: NodeResponse | undefined,
   { answer, warn }: { answer(request: WebhookRequest): Promise<Response>; readonly warn: Warn },
 ): Promise<void> {
-  const outgoing: ServerResponse | undefined = Object(response).raw ?? response;
+  const outgoing = (asFields(response)['raw'] ?? response) as ServerResponse | undefined;
   if (!response || typeof outgoing?.writeHead !== 'function')
     throw invalid(
       'request',
@@ -62,13 +63,13 @@ export async function serveNode(
 }
 
 function webRequestOf(request: NodeRequest, signal: AbortSignal): WebhookRequest {
-  const incoming: IncomingMessage = Object(request).raw ?? request;
+  const incoming = (asFields(request)['raw'] ?? request) as IncomingMessage;
   const headers = new Headers();
   for (const [name, value] of Object.entries(incoming.headers)) {
     // `Headers` refuses the pseudo-headers of HTTP/2.
     if (value !== undefined && !name.startsWith(':')) headers.set(name, String(value));
   }
-  const kept = [Object(request).rawBody, Object(request).body].find(isBytes);
+  const kept = [asFields(request)['rawBody'], asFields(request)['body']].find(isBytes);
   const body = kept ? new Blob([kept.slice()]).stream() : streamOf(incoming);
   const arrayBuffer = () => new Response(body).arrayBuffer();
   return { headers, signal, body, arrayBuffer, bodyUsed: !kept && incoming.readableEnded };

@@ -1,4 +1,5 @@
 /** Accepts options in the HTTP API's spelling, and warns about unknown ones instead of dropping them silently. */
+import { asFields } from '../wire/fields.ts';
 import { invalid } from './client-error.ts';
 
 export type Warn = (message: string, error?: unknown) => void;
@@ -30,7 +31,7 @@ const IN_FILTER = /^(?:definitions\.)?(?:groups\.\d+\.)?filter\./;
 export function warnOfNonFinite(fields: object, warn: Warn = warnOnConsole): void {
   const paths = new Map([[fields, '']]);
   for (const [parent, path] of paths) {
-    for (const [name, value] of Object.entries(Object(parent))) {
+    for (const [name, value] of Object.entries(asFields(parent))) {
       if (typeof value === 'object' && value !== null && !paths.has(value))
         paths.set(value, `${path}${name}.`);
       if (value === undefined && IN_FILTER.test(path))
@@ -64,7 +65,7 @@ export interface Warning {
 }
 
 export function warningsOf(response: unknown): readonly Warning[] {
-  const { warnings }: { warnings?: unknown } = Object(response);
+  const { warnings }: { warnings?: unknown } = asFields(response);
   return Array.isArray(warnings) ? warnings.filter(Boolean) : [];
 }
 

@@ -1,6 +1,7 @@
 /** Reads an outgoing message, encodes it and checks its size before it is sent. */
 
 import { encodeUtf8 } from '../wire/bytes.ts';
+import { asFields } from '../wire/fields.ts';
 import { encodeRecords, recordBytes, type WireRecord } from '../wire/record.ts';
 import { HEADERS_BYTES_MAX, MESSAGE_BYTES_MAX } from '../wire/request-limits.ts';
 import { ClientError, invalid } from './client-error.ts';
@@ -66,7 +67,7 @@ export function prepareMessage(given: OutgoingMessage, warn: Warn | undefined): 
 
 /** A spread copies the fields of a {@link Message}, but not its getters. */
 function isIncompleteCopy(given: OutgoingMessage): boolean {
-  const { body, timestamp } = Object(given);
+  const { body, timestamp } = asFields(given);
   return Boolean(body) && timestamp !== undefined && !('headers' in given && 'properties' in given);
 }
 
@@ -84,7 +85,7 @@ function copyOf(message: Message): OutgoingMessage {
     contentType,
     ...(key !== undefined && { key }),
     ...(routingKey !== undefined && { routingKey }),
-    ...(headersText !== '{}' && { headers: Object(parseExact(headersText)) }),
+    ...(headersText !== '{}' && { headers: asFields(parseExact(headersText)) }),
     ...(Object.keys(properties).length > 0 && { properties }),
   };
 }

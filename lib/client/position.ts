@@ -1,4 +1,5 @@
 /** Converts positions and times to the API's form (SPEC O20). */
+import { asFields } from '../wire/fields.ts';
 import { invalid } from './client-error.ts';
 import type { DateLike } from './outgoing-delay.ts';
 
@@ -13,7 +14,8 @@ export function writePosition(
   if (typeof position !== 'object' || position === null) return position;
   const ms = position.getTime?.();
   // The API refuses milliseconds before 1990, which could be seconds, but takes such a time as text.
-  const text: unknown = Object(position).toJSON?.() ?? ms;
+  const dated: { toJSON?(): unknown } = asFields(position);
+  const text = dated.toJSON?.() ?? ms;
   if (ms === undefined) return String(text ?? position);
   if (Number.isSafeInteger(ms)) return `ts:${text}`;
   throw invalid(field, `${field} is an invalid Date; pass a valid one, or RFC 3339 text`);

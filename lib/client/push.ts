@@ -1,4 +1,5 @@
 /** The push target of a group or queue: the function or URL that Varve calls with its messages (SPEC PU1). */
+import { asFields } from '../wire/fields.ts';
 import { ClientError, invalid } from './client-error.ts';
 import { declarationOf } from './declaration.ts';
 import type { Duration } from './group-settings.ts';
@@ -103,7 +104,7 @@ const DEFAULTS: Required<Omit<PushOptions, 'secrets' | 'paused' | 'authorization
 
 /** The update that does what setting `body` would, but keeps the credentials that `description` says are set. */
 function replacingUpdate({ paused, ...body }: JsonMembers, description: object): object {
-  const unset = CREDENTIALS.filter((name) => Object(description)[`has_${name}`] === false);
+  const unset = CREDENTIALS.filter((name) => asFields(description)[`has_${name}`] === false);
   const cleared = Object.fromEntries(unset.map((name) => [name, null]));
   return { ...apiFields(DEFAULTS), ...cleared, ...body, paused: paused ?? undefined };
 }
@@ -128,7 +129,7 @@ export class Push {
   set(settings: PushSettings, options?: SetOptions): Promise<PushInfo>;
   async set(settings: PushSettings | PushInfo, options: SetOptions = {}): Promise<PushInfo> {
     const body = settings && declarationOf('push', settings);
-    const hidden = CREDENTIALS.find((name) => Object(settings)[`has_${name}`] && !(name in body));
+    const hidden = CREDENTIALS.find((name) => asFields(settings)[`has_${name}`] && !(name in body));
     if (hidden === undefined) return await this.#resource.call('PUT', { body, query: options });
     // Replacing the target would clear the credentials that its description leaves out.
     try {

@@ -1,5 +1,7 @@
 /** Decodes the payload of a push call into the messages that `work` would receive (SPEC PU6). */
+
 import { encodeUtf8 } from '../wire/bytes.ts';
+import { asFields } from '../wire/fields.ts';
 import { scanElements } from '../wire/json-text.ts';
 import { invalid } from './client-error.ts';
 import type { JsonMembers } from './message.ts';
@@ -51,14 +53,14 @@ const MESSAGE_HEADER = /^(?:ce-.+|x-schedule|x-scheduled-at|x-schedule-missed)$/
 
 /** Takes the `sqs` and `batch` formats. With the event's `bytes`, a JSON body keeps its exact text. */
 export function decodeEvent(event: unknown, source: PushSource, bytes?: Uint8Array): PushedCall {
-  const { Records: records, messages, stream } = Object(event);
+  const { Records: records, messages, stream } = asFields(event);
   if (Array.isArray(records) && records.every(isSqsRecord))
     return callOf(
       records[0]?.varve,
       records.map((record) => [sqsMessage(record, source), record.messageId]),
     );
   if (typeof stream === 'string' && Array.isArray(messages) && messages.every(isBatchEntry))
-    return batchCall(Object(event), source, bytes ?? encodeUtf8(JSON.stringify(event)));
+    return batchCall(event as CallFields, source, bytes ?? encodeUtf8(JSON.stringify(event)));
   throw invalid(
     'event',
     'event is not a push call of Varve; make this function a push target, or build the event with pushEvent() of varve/testing',
@@ -66,13 +68,17 @@ export function decodeEvent(event: unknown, source: PushSource, bytes?: Uint8Arr
 }
 
 function isSqsRecord(record: unknown): record is SqsRecord {
-  const { messageId, body, varve } = Object(record);
-  return typeof messageId === 'string' && typeof body === 'string' && varve?.offset >= 0;
+  const { messageId, body, varve } = asFields(record);
+  return (
+    typeof messageId === 'string' &&
+    typeof body === 'string' &&
+    Number(asFields(varve)['offset']) >= 0
+  );
 }
 
 function isBatchEntry(entry: unknown): boolean {
-  const { id, offset } = Object(entry);
-  return typeof id === 'string' && offset >= 0;
+  const { id, offset } = asFields(entry);
+  return typeof id === 'string' && Number(offset) >= 0;
 }
 
 /** Key order is the safe assumption for a server that does not state the ordering. */

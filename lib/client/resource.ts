@@ -1,5 +1,6 @@
 /** JSON requests and pagination below one API path. Results keep the API's field names. */
 
+import { asFields } from '../wire/fields.ts';
 import { ClientError } from './client-error.ts';
 import { parseText } from './group-request.ts';
 import { jsonRequest } from './json-request.ts';
@@ -91,7 +92,7 @@ export class Resource {
 
   async *list<Item>(
     options: ListOptions,
-    cursorOf: (item: Item) => string = (item) => Object(item).name,
+    cursorOf: (item: Item) => string = (item) => asFields(item)['name'] as string,
   ): Listing<Item> {
     let query = apiFields(options);
     let { limit: left = Number.POSITIVE_INFINITY } = options;

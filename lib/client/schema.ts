@@ -1,5 +1,6 @@
 /** Validates JSON payloads with any Standard Schema validator, such as those of zod, Valibot and ArkType (SPEC LR12). */
 
+import { asFields } from '../wire/fields.ts';
 import { decodeRecord } from '../wire/record.ts';
 import { VarintReader } from '../wire/varint.ts';
 import { mapBatch, throwAt } from './batch-place.ts';
@@ -72,7 +73,7 @@ function withOwnForms(
   given: unknown,
   { path, changes }: { readonly path: string; readonly changes: Changes },
 ): unknown {
-  if (typeof Object(given).toJSON === 'function') {
+  if (typeof asFields(given)['toJSON'] === 'function') {
     changes.converted.add(path);
     return given;
   }
@@ -80,7 +81,7 @@ function withOwnForms(
   if (typeof stored !== 'object' || stored === null) return stored;
   for (const [name, value] of Object.entries(stored)) {
     const inner = Array.isArray(stored) ? `${path}[]` : `${path}.${name}`;
-    Reflect.set(stored, name, withOwnForms(value, Object(given)[name], { path: inner, changes }));
+    Reflect.set(stored, name, withOwnForms(value, asFields(given)[name], { path: inner, changes }));
   }
   return stored;
 }
@@ -131,7 +132,7 @@ export function checkOutgoing(
   warn: Warn = warnOnConsole,
 ): Promise<void> | undefined {
   const isRead = message instanceof Message;
-  if (!isRead && !Object.hasOwn(Object(message), 'json')) return undefined;
+  if (!isRead && !Object.hasOwn(asFields(message), 'json')) return undefined;
   const validator = schema['~standard'];
   const parse = () => storedJson(record);
   const read = () => validateStored(validator, parse(), parse);
@@ -140,7 +141,7 @@ export function checkOutgoing(
     if (issues) throw invalid('json', describe(issues));
     return warnOfChanges(changes, read, warn).catch(ignored);
   };
-  const { json } = Object(message);
+  const { json } = asFields(message);
   const input = isRead ? undefined : withOwnForms(parse(), json, { path: 'json', changes });
   const isStoredForm = isRead || (isDescribed(json) && changes.converted.size === 0);
   const result = isStoredForm ? read() : validator.validate(input);
@@ -166,11 +167,22 @@ export function checkAllOutgoing(
   return pending.length > 0 ? Promise.all(pending) : undefined;
 }
 
+/** The client does not import zod. */
+interface ZodSchema extends Schema {
+  safeParseAsync(
+    value: unknown,
+  ): Promise<
+    | { success: true; data: unknown; error?: never }
+    | { success: false; data?: never; error: { issues: readonly { message: string }[] } }
+  >;
+}
+
 /** zod's `validate` first tries a synchronous parse, which leaves the rejection of an asynchronous refinement unhandled. */
 function readingValidatorOf(schema: Schema): Schema['~standard'] {
   const standard = schema['~standard'];
-  const zod = Object(schema);
-  if (Object(standard).vendor !== 'zod' || !zod.safeParseAsync) return standard;
+  if (asFields(standard)['vendor'] !== 'zod' || !asFields(schema)['safeParseAsync'])
+    return standard;
+  const zod = schema as ZodSchema;
   return {
     async validate(value) {
       const { success, data, error } = await zod.safeParseAsync(value);

@@ -1,4 +1,5 @@
 /** Validates stored JSON, in which a `Date` is text. The validator's issues show which texts were dates (SPEC LR12). */
+import { asFields } from '../wire/fields.ts';
 
 type Validation = Result | Promise<Result>;
 
@@ -40,7 +41,7 @@ export function validateStored(
   input: unknown,
   parse: () => unknown,
 ): Validation {
-  const attempts = attemptsOf(input, parse, Object(validator).vendor === 'arktype');
+  const attempts = attemptsOf(input, parse, asFields(validator)['vendor'] === 'arktype');
   const run = (step: IteratorResult<unknown, Result>): Validation => {
     if (step.done) return step.value;
     const result = validator.validate(step.value);

@@ -1,4 +1,5 @@
 /** Declares a super stream, publishes to it and reads a key. The server partitions each batch by key (SPEC SS2, SS5). */
+import { asFields } from '../wire/fields.ts';
 import { badAnswer, ClientError } from './client-error.ts';
 import { declarationOf } from './declaration.ts';
 import { Group } from './group.ts';
@@ -93,7 +94,7 @@ export class SuperStream<Payload = unknown, Input = Payload> extends Handlers<Pa
     this.#tools = tools;
     this.#name = name;
     // The released signature lacks these, but `connect` always passes them.
-    const { read, follow, pages }: KeyReaders<Payload> = Object(tools.keyReaders);
+    const { read, follow, pages } = (tools.keyReaders ?? {}) as KeyReaders<Payload>;
     this.read = read;
     this.follow = follow;
     this.pages = pages;
@@ -181,8 +182,8 @@ export class SuperStream<Payload = unknown, Input = Payload> extends Handlers<Pa
 
 /** A description lists its partitions, and a declaration counts them unless it has binding keys. */
 function withPartitionCount(given: SuperStreamSettings | SuperStreamEntry): object {
-  const { partitions }: { partitions?: unknown } = Object(given);
-  if (!('partition_count' in Object(given)) || typeof partitions === 'number') return given;
+  const { partitions }: { partitions?: unknown } = asFields(given);
+  if (!('partition_count' in asFields(given)) || typeof partitions === 'number') return given;
   const { binding_keys, partition_count } = given as SuperStreamEntry;
   return { ...given, partitions: binding_keys ? undefined : partition_count };
 }

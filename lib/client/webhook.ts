@@ -1,6 +1,7 @@
 /** Verifies a push call to a URL, which is signed as in Standard Webhooks, and decodes it (SPEC LR16). */
 
 import { encodeUtf8 } from '../wire/bytes.ts';
+import { asFields } from '../wire/fields.ts';
 import { invalid } from './client-error.ts';
 import { ignored, parseText } from './group-request.ts';
 import { decodeBase64 } from './message-object.ts';
@@ -72,7 +73,7 @@ export async function readWebhook(
     const call = decodeEvent(parseText(body), source, body);
     return { ...call, timeoutMs: call.timeoutMs ?? ASSUMED_TIMEOUT_MS };
   } catch (error) {
-    return refusal(400, `the push call is malformed: ${Object(error).message}`);
+    return refusal(400, `the push call is malformed: ${asFields(error)['message']}`);
   }
 }
 

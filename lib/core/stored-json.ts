@@ -1,5 +1,7 @@
 /** Checks stored JSON against its type. Unknown fields pass, because a newer build may have written them. */
-import { type Fields, isFields } from './log/field-table.ts';
+
+import { isFields } from '../wire/fields.ts';
+import type { Fields } from './log/field-table.ts';
 
 type Check = (value: unknown) => boolean;
 type Shape<Type> = (value: unknown) => value is Type;

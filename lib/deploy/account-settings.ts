@@ -2,9 +2,11 @@
  * Applies the stage settings for a VPC, a KMS key and a permissions boundary to a packaged template. Resources are
  * selected by type, so that optional functions are covered too.
  */
+
 import { MEMORY_MB_MAX, MEMORY_MB_MIN } from '../core/function-memory.ts';
 import { capacityWarning, parseAutoExpress } from '../core/log/auto-express-setting.ts';
 import { quote } from '../core/quote.ts';
+import { asFields } from '../wire/fields.ts';
 
 type Fields = Record<string, unknown>;
 export type Resources = Record<string, { readonly Type: string; readonly Properties: Fields }>;
@@ -43,7 +45,7 @@ export function parseAccountSettings(
   error: (reason: string) => Error,
 ): AccountSettings {
   const lists = Object.entries(FORMS).map(([name, [pattern, max, expected]]) => {
-    const entries = String(Object(stage)[name] ?? '')
+    const entries = String(asFields(stage)[name] ?? '')
       .split(/[,\s]+/)
       .filter(Boolean);
     const wrong =
@@ -59,7 +61,7 @@ export function parseAccountSettings(
 
 /** Otherwise CloudFormation, or the functions, would reject these only during the deployment. */
 export function checkCostSettings(stage: object, error: (reason: string) => Error): void {
-  const { auto_express, table_read_units, table_write_units } = Object(stage);
+  const { auto_express, table_read_units, table_write_units } = asFields(stage);
   const auto = parseAutoExpress('the stage setting auto_express', String(auto_express));
   if (auto.kind === 'reject') throw error(auto.reason);
   const values = new Map<string, unknown>(Object.entries(stage));
@@ -77,7 +79,7 @@ export function checkCostSettings(stage: object, error: (reason: string) => Erro
 }
 
 export function costWarnings(stage: object): string[] {
-  const { auto_express, table_write_units } = Object(stage);
+  const { auto_express, table_write_units } = asFields(stage);
   const warning = capacityWarning(auto_express, table_write_units);
   return warning ? [`${warning.detail}; ${warning.fix}`] : [];
 }

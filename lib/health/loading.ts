@@ -1,4 +1,5 @@
 /** Loads the descriptions of many resources. */
+import { asFields } from '../wire/fields.ts';
 
 /** `Array.fromAsync`, which Node 20 lacks. */
 export async function collect<Item>(items: AsyncIterable<Item> | Iterable<Item>): Promise<Item[]> {
@@ -35,6 +36,7 @@ export async function loadEach<Item, Result>(
 
 /** An error's message without the fix that applies only to callers of the HTTP API. */
 export function withoutHttpAdvice(error: unknown): string {
-  const { message, details } = Object(error);
-  return details?.hint ? String(message).replace(`; ${details.hint}`, '') : String(message);
+  const { message, details } = asFields(error);
+  const { hint } = asFields(details);
+  return hint ? String(message).replace(`; ${hint}`, '') : String(message);
 }

@@ -1,6 +1,5 @@
 /** Stores all policies as one document, with optimistic locking. Failures are StoreErrors. */
 
-import { isFields } from '../core/log/field-table.ts';
 import type { Policy } from '../core/policies/policy.ts';
 import {
   arrayOf,
@@ -11,6 +10,7 @@ import {
   optional,
   shape,
 } from '../core/stored-json.ts';
+import { isFields } from '../wire/fields.ts';
 import { decoded } from './store-error.ts';
 
 /** Stored as JSON under these field names. */

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { isSameIssuer } from '../core/access/token-claims.ts';
 import { parseSecretJson } from '../core/access/users.ts';
 import type { KeySource } from '../ports/key-source.ts';
+import { asFields } from '../wire/fields.ts';
 
 export interface KeyLocation {
   readonly kind: 'url' | 'file' | 'inline' | 'discovery';
@@ -34,7 +35,7 @@ export function isSecureUrl(text: string): boolean {
 
 async function discover(issuer: string, signal: AbortSignal): Promise<string> {
   const url = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
-  const { issuer: declared, jwks_uri: keysUrl } = Object(await fetchJson(url, signal));
+  const { issuer: declared, jwks_uri: keysUrl } = asFields(await fetchJson(url, signal));
   if (!isSameIssuer(declared, issuer)) throw new Error(`${url} names a different issuer`);
   if (typeof keysUrl === 'string' && isSecureUrl(keysUrl)) return keysUrl;
   throw new Error(`${url} has no https jwks_uri`);

@@ -144,7 +144,7 @@ function violations(file) {
   const isAllowed = (target) =>
     (target !== OPTIONAL_ENTRY ||
       ['lib/cli/', 'lib/cli/stage/', 'lib/cli/qualify/', 'lib/programs/'].includes(layer)) &&
-    [layer, ...ALLOWED[layer]].some((one) => matches(target, one));
+    [layer, 'lib/wire/fields.ts', ...ALLOWED[layer]].some((one) => matches(target, one));
   return importsOf(file)
     .filter((target) => !isAllowed(target))
     .map((target) => `${file.path} imports ${target}`);

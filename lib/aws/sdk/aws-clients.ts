@@ -5,6 +5,7 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import type { Clock } from '../../ports/clock.ts';
 import { type ConnectionPool, createConnectionPool } from './connection-pool.ts';
+import { dateOfResponse } from './response-date.ts';
 import { SigningHash } from './signing-hash.ts';
 
 type RequestHandler = DynamoDBClient['config']['requestHandler'];
@@ -58,7 +59,7 @@ export function createAwsClients(settings: AwsSettings, clock: Pick<Clock, 'nowM
     dynamodb.middlewareStack.add(pool.middleware);
     dynamodb.middlewareStack.add((next) => async (args) => {
       const result = await next(args);
-      tableTimeMs = Date.parse(Object(result.response).headers?.date) || tableTimeMs;
+      tableTimeMs = dateOfResponse(result.response) || tableTimeMs;
       return result;
     });
     return dynamodb;

@@ -3,8 +3,10 @@
  * {@link StoreError} to throw. Codes come from the AWS documentation. Unrecognized failures count
  * as possibly applied.
  */
+
 import { TransactionCanceledException } from '@aws-sdk/client-dynamodb';
 import { StoreError } from '../../ports/store-error.ts';
+import { asFields } from '../../wire/fields.ts';
 import type { AwsOutcome } from './aws-metrics.ts';
 
 export interface Failure {
@@ -166,9 +168,8 @@ interface ResponseMetadata {
 }
 
 function responseOf(error: unknown): ResponseMetadata {
-  const metadata =
-    error instanceof Error && '$metadata' in error ? Object(error.$metadata) : Object();
-  const skewCorrected = metadata.clockSkewCorrected === true;
-  const status: unknown = metadata.httpStatusCode;
+  const metadata = error instanceof Error && '$metadata' in error ? asFields(error.$metadata) : {};
+  const skewCorrected = metadata['clockSkewCorrected'] === true;
+  const status: unknown = metadata['httpStatusCode'];
   return typeof status === 'number' ? { status, skewCorrected } : { skewCorrected };
 }

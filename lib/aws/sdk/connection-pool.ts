@@ -3,6 +3,7 @@ import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Clock } from '../../ports/clock.ts';
+import { asFields } from '../../wire/fields.ts';
 
 /** More than the concurrent requests of one process: with the SDK's default of 50, 64 would queue. */
 export const SOCKETS_MAX = 256;
@@ -51,7 +52,7 @@ export function createConnectionPool(clock: Pick<Clock, 'nowMs'>): ConnectionPoo
       try {
         return await next(args);
       } catch (error) {
-        if (DEAD_CONNECTION.has(Object(error).code)) discardIdle(Number.NEGATIVE_INFINITY);
+        if (DEAD_CONNECTION.has(asFields(error)['code'])) discardIdle(Number.NEGATIVE_INFINITY);
         throw error;
       }
     },

@@ -1,14 +1,17 @@
 /** Reads and upgrades a table's layout for `varve upgrade` and deployments, which can run on Node 20. */
+
 import { DynamoDBClient, type DynamoDBClientConfig } from '@aws-sdk/client-dynamodb';
 import type { LayoutState } from '../../ports/layout.ts';
 import type { Meter } from '../../ports/meter.ts';
 import { ReplacedTable } from '../../ports/store-error.ts';
 import { createSystemClock } from '../../process/system-clock.ts';
 import { createSystemRandom } from '../../process/system-random.ts';
+import { asFields } from '../../wire/fields.ts';
 import { LAYOUT_MIN, readLayout, upgradeLayout } from '../shared/table-layout.ts';
 import { createAwsCalls } from './aws-call.ts';
 import { createAwsMetrics } from './aws-metrics.ts';
 import { createDynamoTable } from './dynamo-table.ts';
+import { dateOfResponse } from './response-date.ts';
 
 export interface LayoutClient {
   /** Undefined for a table that no build has used. */
@@ -28,7 +31,7 @@ export function createLayoutClient(
   let skewMs = 0;
   client.middlewareStack.add((next) => async (args) => {
     const result = await next(args);
-    const dateMs = Date.parse(Object(result.response).headers?.date);
+    const dateMs = dateOfResponse(result.response);
     if (Number.isFinite(dateMs)) skewMs = dateMs - clock.nowMs();
     return result;
   });
@@ -44,7 +47,7 @@ export function createLayoutClient(
 }
 
 export function isMissingTable(error: unknown): boolean {
-  return Object(Object(error).cause).name === 'ResourceNotFoundException';
+  return asFields(asFields(error)['cause'])['name'] === 'ResourceNotFoundException';
 }
 
 /** Its message names the fix. */
@@ -55,8 +58,8 @@ export function isReplacedTable(error: unknown): error is Error {
 /** The cause of a failure, with its fix if that is known. */
 export function describeFailure(error: unknown): string {
   if (isMissingTable(error)) return 'it does not exist in this account and region';
-  const { name, message } = Object(Object(error).cause ?? error);
-  if (name !== 'AccessDeniedException') return message || name;
+  const { name, message } = asFields(asFields(error)['cause'] ?? error);
+  if (name !== 'AccessDeniedException') return String(message || name);
   return `${message}. Allow dynamodb:GetItem, dynamodb:Query and dynamodb:UpdateItem on it`;
 }
 

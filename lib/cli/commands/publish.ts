@@ -7,6 +7,7 @@ import { Option } from 'commander';
 import type { Client } from '../../client/connect.ts';
 import { HELD_PER_REQUEST_MAX } from '../../client/message-lines.ts';
 import type { OutgoingMessage } from '../../client/outgoing-message.ts';
+import { asFields } from '../../wire/fields.ts';
 import { jsonValueEnd } from '../../wire/json-grammar.ts';
 import {
   IDEMPOTENCY_KEY_BYTES_MAX,
@@ -204,7 +205,7 @@ async function publish(context: Context, options: Options, input: Input): Promis
 
 function failure(error: unknown, { totals, through }: Upload, options: Options & Input): Error {
   const { unit, publisher } = options;
-  const { name, message, sideEffects } = Object(error);
+  const { name, message, sideEffects } = asFields(error);
   const where = error instanceof LineError ? `${unit} ${error.line}: ` : '';
   const parts = [name === 'AbortError' ? 'interrupted' : `${where}${message}`];
   parts.push(`So far: ${summary(totals)}${through > 0 ? `, through ${unit} ${through}` : ''}`);

@@ -13,6 +13,7 @@ import { isJsonType, isTextType } from '../../core/log/message.ts';
 import { printable, printableLines } from '../../core/quote.ts';
 import { collect, optional } from '../../health/loading.ts';
 import { jsonToUtf8, toUtf8 } from '../../wire/charset.ts';
+import { asFields } from '../../wire/fields.ts';
 import { isJsonText } from '../../wire/json-grammar.ts';
 import { compactJson } from '../../wire/json-text.ts';
 import { storedEndWarning } from '../../wire/relative-start.ts';
@@ -305,7 +306,7 @@ function textLine(message: Message): string {
 /** Where and why a dead letter last died. */
 function deathOf(message: Message): string {
   if (!message.headersText.includes('"x-death"')) return '';
-  const { queue, group, reason, error } = Object(Object(message.headers['x-death'])[0]);
+  const { queue, group, reason, error } = asFields(asFields(message.headers['x-death'])[0]);
   if (typeof reason !== 'string') return '';
   return printable(
     `  (${reason} in ${group ? `${queue}/${group}` : queue}${error ? `: ${error}` : ''})`,

@@ -1,4 +1,5 @@
 /** `varve users`: edits the users file. It never contacts a server; servers reload the file themselves. */
+
 import { Buffer } from 'node:buffer';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
@@ -16,6 +17,7 @@ import {
 import { quote } from '../../core/quote.ts';
 import { syncFolder } from '../../embedded/sqlite/synced-folder.ts';
 import { generateSecret, hashPassword } from '../../process/password-hash.ts';
+import { asFields } from '../../wire/fields.ts';
 import { commandGroup, deleteCommand, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { scopes } from './token.ts';
@@ -132,7 +134,7 @@ async function importUsers(
   const path = pathOf(context, options);
   const source = await text(file === '-' ? context.host.stdin : fs.createReadStream(file));
   const definitions = parseSecretJson(source, file === '-' ? 'standard input' : file);
-  if (Object(definitions).users === undefined)
+  if (asFields(definitions)['users'] === undefined)
     throw new UsageError('the export has no users; export the whole broker instead of one vhost');
   const found = brokerUsers(definitions, chooseVhost(permittedVhosts(definitions), options.vhost));
   const merge = (users: Map<string, User>) => {
@@ -164,7 +166,7 @@ function read(path: string): Map<string, User> {
     const users = fs.existsSync(path) ? parseUsers(fs.readFileSync(path, 'utf8')) : [];
     return new Map(users.map((user) => [user.name, user]));
   } catch (cause) {
-    throw new Error(`${path}: ${Object(cause).message}`, { cause });
+    throw new Error(`${path}: ${asFields(cause)['message']}`, { cause });
   }
 }
 
@@ -200,7 +202,7 @@ function lock(path: string): number {
   try {
     return fs.openSync(path, 'wx', 0o600);
   } catch (cause) {
-    const { code } = Object(cause);
+    const { code } = asFields(cause);
     throw new Error(
       code === 'EEXIST'
         ? `another command is editing the users file; retry, or remove ${path} if none is running`

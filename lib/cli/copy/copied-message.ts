@@ -1,8 +1,10 @@
 /** Turns a source's messages into batches, with their origin in headers (SPEC CP1). */
+
 import { Buffer } from 'node:buffer';
 import { JsonText } from '../../client/exact-json.ts';
 import type { Message } from '../../client/message.ts';
 import type { OutgoingMessage } from '../../client/outgoing-message.ts';
+import { asFields } from '../../wire/fields.ts';
 import { scanFields } from '../../wire/json-text.ts';
 import type { Line } from '../shared/upload.ts';
 
@@ -55,7 +57,7 @@ function outgoing(
   return {
     body,
     contentType,
-    headers: Object(new JsonText(headers)),
+    headers: asFields(new JsonText(headers)),
     publishingId: offset,
     ...(key !== undefined && { key }),
     ...(routingKey !== undefined && { routingKey }),

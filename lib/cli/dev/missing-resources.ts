@@ -1,6 +1,8 @@
 /** Definitions can refer to another application's resources, which a stage has and the server of `varve dev` lacks. */
+
 import { quote } from '../../core/quote.ts';
 import { optional } from '../../health/loading.ts';
+import { asFields } from '../../wire/fields.ts';
 import type { Context } from '../shared/context.ts';
 
 type Entry = Readonly<Record<string, unknown>>;
@@ -23,7 +25,8 @@ export async function supplyMissing(
   sections: Sections,
   error: unknown,
 ): Promise<EntryPlace | undefined> {
-  const [, section = '', index, field = ''] = REFERENCE.exec(Object(error).details?.field) ?? [];
+  const { field: path } = asFields(asFields(error)['details']);
+  const [, section = '', index, field = ''] = REFERENCE.exec(String(path)) ?? [];
   const entry = sections[section]?.[Number(index)] ?? {};
   const name = entry[field];
   if (typeof name !== 'string') throw error;

@@ -1,5 +1,7 @@
 /** Formats stack traces, a call's result and the server's log for `varve dev` without `--json`. */
+
 import { fileURLToPath } from 'node:url';
+import { asFields } from '../../wire/fields.ts';
 
 export interface CalledRecord {
   readonly messageId: string;
@@ -70,7 +72,7 @@ export function describeLogLine(line: string): string | undefined {
 
 function fieldsOf(line: string): Record<string, unknown> {
   try {
-    return Object(JSON.parse(line));
+    return asFields(JSON.parse(line));
   } catch {
     return {};
   }

@@ -3,6 +3,7 @@
 import { Buffer } from 'node:buffer';
 import { membersOf, recordOf, stringOf, textOf } from '../../client/message-object.ts';
 import type { OutgoingMessage } from '../../client/outgoing-message.ts';
+import type { JsonWithRaw } from '../../wire/fields.ts';
 import { isJsonText, jsonValueEnd } from '../../wire/json-grammar.ts';
 import { type JsonPiece, scanElements } from '../../wire/json-text.ts';
 import { IDEMPOTENCY_KEY_BYTES_MAX } from '../../wire/request-limits.ts';
@@ -89,7 +90,7 @@ export function printedMessage(line: Buffer): OutgoingMessage & { readonly body:
 
 function exactNumber(name: string, value: unknown, context?: { source: string }): unknown {
   if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value;
-  if (context) return Object(JSON).rawJSON(context.source);
+  if (context) return (JSON as JsonWithRaw).rawJSON(context.source);
   throw new Error(`the number in "${name}" would be rounded; run varve with Node 22 or later`);
 }
 

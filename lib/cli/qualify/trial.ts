@@ -1,8 +1,10 @@
 /** A trial is a check that uses the stage. Unlike a check of `varve doctor`, it fails if it throws. */
+
 import { setMaxListeners } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { describeError, untilAborted } from '../../programs/command.ts';
 import { type CheckContext, Skipped } from '../../programs/smoke/checks.ts';
+import { asFields } from '../../wire/fields.ts';
 import { MissingPermission } from '../stage/account.ts';
 import { failed, notRun, type Outcome, passed, type Stage } from '../stage/stage.ts';
 
@@ -85,8 +87,8 @@ export async function pushToEcho(context: TrialContext) {
   await target.json(`PUT ${group}/push`, push);
   const settled = (count: number) =>
     until(context, async () => {
-      const state = Object(await target.json(`GET ${group}`));
-      return state.committed === count && state.push.state === 'idle' && state;
+      const state = asFields(await target.json(`GET ${group}`));
+      return state['committed'] === count && asFields(state['push'])['state'] === 'idle' && state;
     });
   await settled(0);
   return settled;

@@ -250,7 +250,9 @@ export const LONG_TRIALS: readonly Trial[] = [
     name: 'five-minute call',
     hint: 'check for a NAT gateway or firewall that closes idle connections',
     minutesMax: 8,
-    run: (context) => expectCalls(context, [{ seconds: 290 }], ['0/1']),
+    async run(context) {
+      await expectCalls(context, [{ seconds: 290 }], ['0/1']);
+    },
   },
   {
     name: 'runner handover',

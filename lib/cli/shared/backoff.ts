@@ -1,6 +1,8 @@
 /** The `--backoff` flags of groups and queues (SPEC GS3). */
+
 import type { Command } from 'commander';
 import { BACK_OFF_DEFAULT } from '../../core/groups/group.ts';
+import { asFields } from '../../wire/fields.ts';
 import { milliseconds, settingsOf } from './arguments.ts';
 
 interface Flags {
@@ -29,8 +31,9 @@ export async function settingsWithBackoff<Settings>(
   current?: () => Promise<unknown>,
 ): Promise<Settings> {
   if (base === undefined && backoffCap === undefined) return settingsOf(flags);
-  const kept = Object(await current?.());
-  const isAboveCap = (base ?? 0) > (kept.cap ? milliseconds(kept.cap) : BACK_OFF_DEFAULT.capMs);
-  const cap = backoffCap ?? (isAboveCap ? base : kept.cap);
-  return { backoff: { ...kept, base: base ?? kept.base, cap }, ...settingsOf<Settings>(flags) };
+  const kept = asFields(await current?.());
+  const isAboveCap =
+    (base ?? 0) > (kept['cap'] ? milliseconds(String(kept['cap'])) : BACK_OFF_DEFAULT.capMs);
+  const cap = backoffCap ?? (isAboveCap ? base : kept['cap']);
+  return { backoff: { ...kept, base: base ?? kept['base'], cap }, ...settingsOf<Settings>(flags) };
 }

@@ -1,10 +1,12 @@
 /** Gives commands their client and output, configured by the global options. */
+
 import { once } from 'node:events';
 import { createInterface } from 'node:readline/promises';
 import { type Client, connect } from '../../client/connect.ts';
 import { headerWarnings, type Warning, warningsOf } from '../../client/options.ts';
 import { printable, printableLines } from '../../core/quote.ts';
 import { collect, loadEach, optional } from '../../health/loading.ts';
+import { asFields } from '../../wire/fields.ts';
 import { type Address, parseAddress } from './address.ts';
 import { UsageError } from './arguments.ts';
 import { withDeadLetterFlags } from './dead-letter-flags.ts';
@@ -83,7 +85,7 @@ export class Context {
   print(result: object, summary?: string): Promise<void> {
     if (this.options.json) return this.write(`${JSON.stringify(result)}\n`);
     // The warnings have gone to standard error.
-    const { warnings: _, ...shown } = Object(result);
+    const { warnings: _, ...shown } = asFields(result);
     return this.write(`${summary === undefined ? fields(shown) : printable(summary)}\n`);
   }
 

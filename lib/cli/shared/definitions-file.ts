@@ -4,6 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type * as Yaml from 'yaml';
+import { asFields } from '../../wire/fields.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { UsageError } from './arguments.ts';
 import { lineIn, yamlWarnings } from './yaml-warnings.ts';
@@ -44,7 +45,9 @@ export async function definitionsJson(
     if (Buffer.byteLength(json) > REQUEST_BYTES_MAX) throw new Error(TOO_LARGE);
     return json;
   } catch (error) {
-    throw new UsageError(`${file}: ${Object(error).message.split(':\n')[0]}`, { cause: error });
+    throw new UsageError(`${file}: ${String(asFields(error)['message']).split(':\n')[0]}`, {
+      cause: error,
+    });
   }
 }
 
@@ -76,10 +79,10 @@ type LineOf = (node: Yaml.Node) => string;
 /** The documents of one file add up, section by section. */
 function merged(before: unknown, next: unknown): unknown {
   if (before === null) return next;
-  if ([before, next].some((one) => Object(one).constructor !== Object))
+  if ([before, next].some((one) => asFields(one)['constructor'] !== Object))
     throw new Error('each document must have sections, such as "queues:"');
-  const all = new Map(Object.entries(Object(before)));
-  for (const [name, value] of Object.entries(Object(next))) {
+  const all = new Map(Object.entries(asFields(before)));
+  for (const [name, value] of Object.entries(asFields(next))) {
     const earlier = all.get(name) ?? value;
     if (all.has(name) && Array.isArray(earlier)) all.set(name, earlier.concat(value ?? []));
     else if (isDeepStrictEqual(earlier, value)) all.set(name, value);
@@ -190,7 +193,7 @@ function inlineAliases(
 
 /** Push targets lead to deployed functions and URLs, which must not get local messages. */
 export function withoutTargets(document: unknown): unknown {
-  const { groups, queues } = Object(document);
-  for (const entry of [groups, queues].flat()) delete entry?.push;
+  const { groups, queues } = asFields(document);
+  for (const entry of [groups, queues].flat()) Reflect.deleteProperty(asFields(entry), 'push');
   return document;
 }

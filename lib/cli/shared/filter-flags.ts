@@ -1,6 +1,8 @@
 /** The flags that make up the filter of a read or a group. Every repetition counts (SPEC F11). */
+
 import type { Command } from 'commander';
 import type { Filter } from '../../client/filter.ts';
+import { asFields } from '../../wire/fields.ts';
 import { pairs, UsageError } from './arguments.ts';
 
 type HeaderValues = ReadonlyMap<string, readonly string[]>;
@@ -32,7 +34,7 @@ function addFilter(text: string, previous: readonly Filter[] = []): readonly Fil
   try {
     return [...previous, /^\s*[[{]/.test(text) ? JSON.parse(text) : text];
   } catch (cause) {
-    throw new UsageError(`--filter is not valid JSON: ${Object(cause).message}`, { cause });
+    throw new UsageError(`--filter is not valid JSON: ${asFields(cause)['message']}`, { cause });
   }
 }
 

@@ -1,5 +1,7 @@
 /** Formats API results for a terminal. */
+
 import { printable } from '../../core/quote.ts';
+import { asFields } from '../../wire/fields.ts';
 
 const TIME_FIELD = /(?:_at|^at|^failing_since|\bdue|^until|^oldest|timestamp)$/;
 
@@ -16,7 +18,7 @@ export function table(items: readonly object[], columns: readonly string[]): str
     specs.map(([name = '', path = name]) =>
       cell(
         path,
-        path.split('.').reduce((value, key) => Object(value)[key], item),
+        path.split('.').reduce<unknown>((value, key) => asFields(value)[key], item),
       ),
     ),
   );

@@ -3,6 +3,7 @@
  * are placeholders, which then become references to parameters. A setting that adds or removes resources cannot be
  * a placeholder, and is fixed when the template is written.
  */
+
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -20,6 +21,7 @@ import {
   parseAccountSettings,
 } from '../../deploy/account-settings.ts';
 import { VERSION } from '../../version.ts';
+import { asFields } from '../../wire/fields.ts';
 import { UsageError } from './arguments.ts';
 import { buildInClone, DEFAULT_STAGES, OSLS_QUIET, STAGES, withStack } from './stack.ts';
 import { osls } from './tools.ts';
@@ -226,7 +228,8 @@ function standalone(packaged: Template, archiveName: (key: string) => string): T
   const resources = own(packaged.Resources);
   for (const [, { Type, Properties }] of resources) {
     if (Type !== 'AWS::Lambda::Function') continue;
-    const name = archiveName(Object(Properties['Code']).S3Key['Fn::Sub']);
+    const { S3Key: built } = asFields(Properties['Code']);
+    const name = archiveName(String(asFields(built)['Fn::Sub']));
     const S3Key = { 'Fn::Sub': `\${CodePrefix}${name}` };
     Properties['Code'] = { S3Bucket: { Ref: 'CodeBucket' }, S3Key };
   }

@@ -2,6 +2,7 @@
  * Finds Node 24, osls and esbuild. None is a dependency of the package: they are large,
  * and `node` would replace the host project's own. npm installs them into a cache on first use.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,6 +11,7 @@ import { constants, homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import process from 'node:process';
 import { printable } from '../../core/quote.ts';
+import { asFields } from '../../wire/fields.ts';
 
 const require = createRequire(import.meta.url);
 const versionOf = (name: string): string => require('varve/package.json').devDependencies[name];
@@ -51,7 +53,7 @@ async function toolFolder(name: string, reason: string): Promise<string> {
     const manifest = require.resolve(`${name}/package.json`);
     if (require(manifest).version === versionOf(name)) return dirname(manifest);
   } catch (error) {
-    if (Object(error).code !== 'MODULE_NOT_FOUND') throw error;
+    if (asFields(error)['code'] !== 'MODULE_NOT_FOUND') throw error;
   }
   return await cached(name, versionOf(name), reason);
 }

@@ -2,8 +2,10 @@
  * Sends numbered lines in order, one request at a time, and tracks how far the input is stored.
  * Line numbers serve as publishing ids, which makes retries and resumed runs idempotent.
  */
+
 import { ClientError } from '../../client/client-error.ts';
 import type { OutgoingMessage } from '../../client/outgoing-message.ts';
+import { asFields } from '../../wire/fields.ts';
 
 export interface Line {
   readonly number: number;
@@ -23,7 +25,7 @@ export class LineError extends Error {
   readonly line: number;
 
   constructor(line: number, { cause }: ErrorOptions) {
-    super(Object(cause).message, { cause });
+    super(String(asFields(cause)['message'] ?? ''), { cause });
     this.line = line;
   }
 }

@@ -9,6 +9,7 @@ import {
 import { capacityWarning } from '../../core/log/auto-express-setting.ts';
 import { invocationsForQuota } from '../../core/push/invocations.ts';
 import { createPrometheusMeter } from '../../http/system/prometheus-meter.ts';
+import { asFields } from '../../wire/fields.ts';
 import type { Account } from './account.ts';
 import {
   check,
@@ -219,7 +220,7 @@ async function layout(account: Account, name: string): Promise<Outcome> {
       : warning(detail, 'deploy this version first: see docs/upgrading.md');
   } catch (error) {
     if (isReplacedTable(error)) return failed(`${name} refuses requests`, error.message);
-    if (Object(error).cause?.name !== 'AccessDeniedException') throw error;
+    if (asFields(asFields(error)['cause'])['name'] !== 'AccessDeniedException') throw error;
     return notRun('your credentials need dynamodb:GetItem and dynamodb:Query');
   } finally {
     client.close();

@@ -1,9 +1,11 @@
 /** Signed calls to AWS's control plane. Seven more SDK clients would be installed for a call or two each. */
+
 import timers from 'node:timers/promises';
 import { S3Client } from '@aws-sdk/client-s3';
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { signedFetch } from '../../client/aws.ts';
 import { awsPartition } from '../../core/aws-partition.ts';
+import { asFields } from '../../wire/fields.ts';
 import { UsageError } from '../shared/arguments.ts';
 
 const QUERY_VERSIONS = {
@@ -129,7 +131,7 @@ export function serviceAddress(
 
 function reasonOf({ headers, status }: Response, text: string): string {
   const xml = elementsOf(text);
-  const { __type, message, Message } = text.startsWith('{') ? JSON.parse(text) : Object();
+  const { __type, message, Message } = asFields(text.startsWith('{') ? JSON.parse(text) : {});
   const code = __type ?? xml('Code')[0] ?? headers.get('x-amzn-errortype') ?? status;
   return `${code}: ${message ?? Message ?? xml('Message')[0] ?? 'no message'}`;
 }

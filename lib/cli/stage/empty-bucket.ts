@@ -1,4 +1,5 @@
 /** Empties a bucket, so that it can be deleted. */
+
 import {
   DeleteObjectsCommand,
   ListObjectVersionsCommand,
@@ -6,6 +7,7 @@ import {
   paginateListObjectsV2,
   type S3Client,
 } from '@aws-sdk/client-s3';
+import { asFields } from '../../wire/fields.ts';
 
 interface BucketAddress {
   readonly Bucket: string;
@@ -38,7 +40,7 @@ export async function emptyBucket(
 
 /** An earlier removal can have failed after deleting the bucket. */
 export function ignoreMissingBucket(error: unknown): void {
-  if (Object(error).name !== 'NoSuchBucket') throw error;
+  if (asFields(error)['name'] !== 'NoSuchBucket') throw error;
 }
 
 async function* currentObjects(

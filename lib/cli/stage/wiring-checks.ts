@@ -4,6 +4,7 @@ import { signedFetch } from '../../client/aws.ts';
 import { connect } from '../../client/connect.ts';
 import { parseTarget } from '../../core/push/parse-target.ts';
 import { checkFunction, matches } from '../../http/push/allowed-targets.ts';
+import { asFields } from '../../wire/fields.ts';
 import { functionChecks, runnable } from './function-checks.ts';
 import {
   check,
@@ -159,9 +160,9 @@ async function listTargets(
     targets.push(...functionTargets(await client.definitions.export()));
     return passed(`the API responds; function targets: ${targets.length}`);
   } catch (error) {
-    const { status, message } = Object(error);
+    const { status, message } = asFields(error);
     if (status !== 401 && status !== 403)
-      return failed(message, `read the log /aws/lambda/${stage.name}-api`);
+      return failed(String(message), `read the log /aws/lambda/${stage.name}-api`);
     return notRun(
       isSigned
         ? "your credentials need the stage's client policy"

@@ -3,6 +3,7 @@
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { backlogNote, leftBehindNote } from '../../health/units.ts';
+import { asFields } from '../../wire/fields.ts';
 import { Action, Input, type Values } from '../shared/forms.tsx';
 import { Await } from '../shared/layout.tsx';
 import { navigate } from '../shared/location.ts';
@@ -10,15 +11,25 @@ import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 import { bodyOf, type Field, fieldsOf, type Schema, textsOf } from './schema-fields.ts';
 
+/** The part of the OpenAPI document that describes request bodies. */
+interface ApiDocument {
+  readonly paths: Record<
+    string,
+    Record<string, { requestBody: { content: Record<string, { schema: Schema }> } }>
+  >;
+  readonly components: { readonly schemas: Record<string, Schema> };
+}
+
 let document: object | undefined;
 
 async function loadFields(operation: string): Promise<Field[]> {
   document ??= await client.service.openApi();
-  const { paths, components } = Object(document);
+  const { paths, components } = document as ApiDocument;
   const [method = '', path] = operation.split(' ');
-  const { schema }: { schema: Schema } =
-    paths[`/v1/${path}`][method].requestBody.content['application/json'];
-  return fieldsOf(schema.$ref ? components.schemas[schema.$ref.replace(/.*\//, '')] : schema);
+  const body = paths[`/v1/${path}`]?.[method]?.requestBody.content['application/json']?.schema;
+  const schema = body?.$ref ? components.schemas[body.$ref.replace(/.*\//, '')] : body;
+  if (schema === undefined) throw new Error(`the service does not describe ${operation}`);
+  return fieldsOf(schema);
 }
 
 interface EditorProps {
@@ -141,7 +152,11 @@ export function Delete({
 
 /** Adds the counts of the response. */
 export function confirmation(summary: string, response: unknown): string {
-  const { backlog, dead_left_behind: dead } = Object(response);
-  const notes = [summary, backlog && backlogNote(backlog), dead && leftBehindNote(dead)];
+  const { backlog, dead_left_behind: dead } = asFields(response);
+  const notes = [
+    summary,
+    backlog && backlogNote(Number(backlog)),
+    dead && leftBehindNote(Number(dead)),
+  ];
   return `${notes.filter(Boolean).join('; ')}.`;
 }

@@ -1,4 +1,5 @@
 /** Converts a JSON Schema of the API to form fields, and their texts back to a request body. The service validates it. */
+import { asFields } from '../../wire/fields.ts';
 import { parseJson } from '../shared/format.ts';
 
 export interface Schema {
@@ -76,7 +77,8 @@ function textOf(value: unknown): string {
 }
 
 export function textsOf(fields: readonly Field[], settings: object): Texts {
-  const at = (name: string) => name.split('.').reduce((value, key) => Object(value)[key], settings);
+  const at = (name: string) =>
+    name.split('.').reduce<unknown>((value, key) => asFields(value)[key], settings);
   return Object.fromEntries(fields.map(({ name }) => [name, textOf(at(name))]));
 }
 
@@ -89,7 +91,7 @@ function parsed({ name, types }: Field, input: string): unknown {
     try {
       return parseJson('This', text);
     } catch (error) {
-      throw Object.assign(Object(error), { details: { field: name } });
+      throw Object.assign(asFields(error), { details: { field: name } });
     }
   }
   if (types[0] === 'array') return text.split(',').map((item) => item.trim());
@@ -114,7 +116,7 @@ export function bodyOf(
     const path = field.name.split('.');
     const parent = path.slice(0, -1).reduce((object, key) => {
       object[key] ??= {};
-      return Object(object[key]);
+      return asFields(object[key]);
     }, body);
     parent[path.at(-1) ?? ''] = parsed(field, text);
   }

@@ -3,6 +3,7 @@
 import type { VNode } from 'preact';
 import type { DeliveredMessage, QueueInfo, RedriveOptions } from '../../client/connect.ts';
 import { count, plural } from '../../health/units.ts';
+import { asFields } from '../../wire/fields.ts';
 import { ErrorTypes } from '../groups/error-types.tsx';
 import { Action, Form, Input } from '../shared/forms.tsx';
 import { Await, Card } from '../shared/layout.tsx';
@@ -38,7 +39,7 @@ export function Peek({ info: { name, ready, retrying, type } }: { info: QueueInf
     0,
   );
   const deaths =
-    loaded.data?.found.flatMap(({ headers }) => Object(headers['x-death'])[0] ?? []) ?? [];
+    loaded.data?.found.flatMap(({ headers }) => asFields(headers['x-death'])[0] ?? []) ?? [];
   const selected = loaded.data?.found.find(({ offset }) => String(offset) === at);
   return (
     <>
@@ -52,7 +53,7 @@ export function Peek({ info: { name, ready, retrying, type } }: { info: QueueInf
           shown={name}
           load={() => client.queue(name).errors()}
           redrive={(errorType) =>
-            redrive(name, { errorType, groups: deaths.some(({ group }) => group) })
+            redrive(name, { errorType, groups: deaths.some((death) => asFields(death)['group']) })
           }
         />
       )}
@@ -120,8 +121,8 @@ function MessageActions({
   name: string;
   message: DeliveredMessage;
 }): VNode {
-  const death = Object(headers['x-death'])[0];
-  const [offsets, groups] = [[offset], death?.group !== undefined];
+  const death = asFields(headers['x-death'])[0];
+  const [offsets, groups] = [[offset], asFields(death)['group'] !== undefined];
   const discard = async () =>
     `Discarded ${plural(await client.queue(name).discard({ offsets }), 'message')}.`;
   return (

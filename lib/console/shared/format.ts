@@ -1,5 +1,7 @@
 /** Converts between values and the text that the console shows and accepts. */
+
 import type { Filter } from '../../client/connect.ts';
+import { asFields } from '../../wire/fields.ts';
 
 /** Keeps the output of deeply nested JSON linear in size. */
 const INDENT_MAX = 16;
@@ -52,7 +54,7 @@ export function parseJson<Value>(field: string, text: string): Value {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw new Error(`${field} is not valid JSON: ${Object(cause).message}`, { cause });
+    throw new Error(`${field} is not valid JSON: ${asFields(cause)['message']}`, { cause });
   }
 }
 

@@ -3,6 +3,7 @@
 import { type ComponentChildren as Children, createContext, type VNode } from 'preact';
 import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { withoutHttpAdvice } from '../../health/loading.ts';
+import { asFields } from '../../wire/fields.ts';
 import { Problem } from './layout.tsx';
 import { events, refresh } from './session.ts';
 
@@ -12,12 +13,12 @@ export type Values = Record<string, string>;
 const Failure = createContext<{ error?: unknown; input?: string | undefined }>({});
 
 function inputOf(form: HTMLFormElement, error: unknown): HTMLInputElement | undefined {
-  const { code, details } = Object(error);
+  const { code, details } = asFields(error);
   const inputs = [...form.querySelectorAll<HTMLInputElement>('input, select')];
-  const field = String(details?.field).replace(/\[.*/, '');
-  const byCode = /^(?:invalid_name|name_taken)$/.test(code)
+  const field = String(asFields(details)['field']).replace(/\[.*/, '');
+  const byCode = /^(?:invalid_name|name_taken)$/.test(String(code))
     ? 'name'
-    : /^(?:stream|queue|exchange)_not_found$/.test(code) && 'destination';
+    : /^(?:stream|queue|exchange)_not_found$/.test(String(code)) && 'destination';
   return (
     inputs.find(({ name }) => `${name}.`.startsWith(`${field}.`) || field.startsWith(`${name}.`)) ??
     inputs.find(({ name }) => name === byCode)

@@ -3,6 +3,7 @@
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { withoutHttpAdvice } from '../../health/loading.ts';
+import { asFields } from '../../wire/fields.ts';
 import { valueText } from './format.ts';
 import type { Loaded } from './polling.ts';
 
@@ -51,7 +52,7 @@ export function Card({
 
 export function Problem({ error }: { error: unknown }): VNode | null {
   if (error === undefined) return null;
-  const { code } = Object(error);
+  const { code } = asFields(error);
   return (
     <p role="alert" class="notice bad">
       {code === 'connection_failed' && 'The service is unreachable: '}

@@ -1,5 +1,7 @@
 /** Lists are searched and paged by the service, so their cost does not depend on their length. */
+
 import type { VNode } from 'preact';
+import { asFields } from '../../wire/fields.ts';
 import { Form, Input } from './forms.tsx';
 import { currentPath, currentQuery, href, navigate, withQuery } from './location.ts';
 import { type Loaded, usePoll } from './polling.ts';
@@ -20,7 +22,7 @@ type List<Item> = (options: {
 /** The page that the URL's `prefix` and `after` select. */
 export async function loadPage<Item>(
   list: List<Item>,
-  cursor: (item: Item) => string = (item) => Object(item).name,
+  cursor: (item: Item) => string = (item) => asFields(item)['name'] as string,
 ): Promise<Page<Item>> {
   const { prefix, after } = currentQuery();
   const found = await Array.fromAsync(

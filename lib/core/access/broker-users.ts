@@ -1,5 +1,6 @@
 /** Takes the users from a RabbitMQ or LavinMQ export. It never grants more than the broker did (SPEC A14). */
 
+import { asFields } from '../../wire/fields.ts';
 import { quote } from '../quote.ts';
 import { parseScope, permits, resolveScopes } from './permission.ts';
 import { encodeLiteral, patternsOfRegex } from './regex-patterns.ts';
@@ -49,7 +50,7 @@ export function brokerUsers(definitions: unknown, vhost: string): BrokerUsers {
 }
 
 function entriesOf(definitions: unknown, section: string): Entry[] {
-  const entries = Object(definitions)[section] ?? [];
+  const entries = asFields(definitions)[section] ?? [];
   if (Array.isArray(entries)) return entries.map(Object);
   throw new Error(`${section} must be an array, as in a RabbitMQ or LavinMQ export`);
 }

@@ -1,5 +1,6 @@
 /** The users file: names, password hashes and scopes (SPEC A12). Errors never quote a hash. */
 
+import { asFields, type Fields } from '../../wire/fields.ts';
 import { quote } from '../quote.ts';
 import { parseScope } from './permission.ts';
 
@@ -54,11 +55,12 @@ export function userNameError(name: string): string | undefined {
 
 /** Throws at the first fault. */
 export function parseUsers(text: string): User[] {
-  const { users } = Object(parseSecretJson(text));
+  const { users } = asFields(parseSecretJson(text));
   if (!Array.isArray(users)) throw new Error('the file must be a JSON object with a "users" array');
   const names = new Set<string>();
   return users.map((entry, index) => {
-    const { name, password_hash, scopes } = Object(entry);
+    // `userError` checks these types.
+    const { name, password_hash, scopes } = asFields(entry) as Fields & User;
     const reason = names.has(name)
       ? `${quote(name)} is listed twice`
       : userError({ name, password_hash, scopes });

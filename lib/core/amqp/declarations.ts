@@ -2,9 +2,10 @@
  * Translates the arguments of a declaration into the fields that `core` validates. AMQP and imports share it, so an
  * application's declaration equals the imported one (SPEC AM5, POL9). Every function can throw a `FieldError`.
  */
+import { asFields, isFields } from '../../wire/fields.ts';
 import { DELAYED_TYPE } from '../exchanges/exchange.ts';
 import { formatDuration } from '../log/duration.ts';
-import { FieldError, type Fields, isFields, namesWhere } from '../log/field-table.ts';
+import { FieldError, type Fields, namesWhere } from '../log/field-table.ts';
 import { type AmqpRole, STREAM_FIELDS } from '../log/settings.ts';
 import { QUEUE_FIELDS, QUEUE_ONLY } from '../queues/queue-settings.ts';
 
@@ -148,7 +149,7 @@ export function queueArguments(settings: Fields): Fields {
 
 /** The inverse of {@link declaredExchangeFields}. */
 export function exchangeArguments(fields: Fields): Fields {
-  const { 'x-match': match, hash_on, hash_property, super_stream } = Object(fields['arguments']);
+  const { 'x-match': match, hash_on, hash_property, super_stream } = asFields(fields['arguments']);
   return withoutUnset({
     'alternate-exchange': fields['alternate_exchange'],
     'x-delayed-type': fields['delayed_type'],

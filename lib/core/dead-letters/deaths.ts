@@ -1,5 +1,6 @@
 /** The `x-death` history of a message and the cycle rule (SPEC DL4, DL5). */
 
+import { asFields } from '../../wire/fields.ts';
 import type { RoutedHeaders } from '../exchanges/headers-matcher.ts';
 import type { RawNumber } from '../filter/raw-json.ts';
 import { type DeliveryRow, partsOfRow, REASONS, runsOfRows } from '../groups/delivery-row.ts';
@@ -42,7 +43,7 @@ export interface Death {
 export function republishedDeaths(published: unknown, nowMs: number): readonly Death[] {
   const deaths = new Map<string, Death>();
   for (const entry of Array.isArray(published) ? published : []) {
-    const death = republishedDeath(Object(entry), nowMs);
+    const death = republishedDeath(asFields(entry), nowMs);
     if (death === undefined) continue;
     const key = JSON.stringify([death.queue, death.group, death.reason]);
     const same = deaths.get(key);

@@ -1,4 +1,5 @@
 /** Finds deduplication that cannot have its intended effect (SPEC M13, IN20). */
+import { asFields } from '../../wire/fields.ts';
 import { describeValue, quote } from '../quote.ts';
 import { SMALL_CACHE_MAX, TTL_HEADER } from './deduplication.ts';
 import type { Fields } from './field-table.ts';
@@ -62,7 +63,7 @@ function checkValue(
 
 /** A declaration that sets the time but not the count probably expects only the time to apply. */
 export function checkCacheSize(given: unknown, field: string, warnings: WarningList): void {
-  const { cache_ttl: ttl, cache_size: size } = Object(given);
+  const { cache_ttl: ttl, cache_size: size } = asFields(given);
   if ((ttl ?? null) === null || (size ?? null) !== null) return;
   warnings.add(
     EVICTS_EARLY_CODE,

@@ -3,6 +3,7 @@
  * OpenAPI schemas are derived from it. A null or omitted field takes its default.
  */
 
+import { isFields } from '../../wire/fields.ts';
 import { describeValue } from '../quote.ts';
 import { describeDuration, formatDuration, parseDuration, withCanonicalUnits } from './duration.ts';
 export type Fields = Readonly<Record<string, unknown>>;
@@ -193,10 +194,6 @@ export function compareFields(
     }
   }
   return undefined;
-}
-
-export function isFields(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function checked<Value>(

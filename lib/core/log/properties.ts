@@ -1,4 +1,5 @@
 /** The allowed message properties and their types. */
+import { isFields } from '../../wire/fields.ts';
 import { quote } from '../quote.ts';
 
 const TEXTS = new Set([
@@ -61,9 +62,7 @@ export function hintPointer(parent: string, name: string): string {
 }
 
 const isText = (value: unknown) => typeof value === 'string';
-const isObject = (value: unknown): value is object =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-const isTextMap = (value: unknown) => isObject(value) && Object.values(value).every(isText);
+const isTextMap = (value: unknown) => isFields(value) && Object.values(value).every(isText);
 
 const AMQP_FIELDS = new Map<string, [constraint: string, (value: unknown) => boolean]>([
   [
@@ -78,7 +77,7 @@ const AMQP_FIELDS = new Map<string, [constraint: string, (value: unknown) => boo
 ]);
 
 function amqpError(amqp: unknown): string | undefined {
-  if (!isObject(amqp)) return 'amqp must be an object';
+  if (!isFields(amqp)) return 'amqp must be an object';
   for (const [name, value] of Object.entries(amqp)) {
     const [constraint, accepts] = AMQP_FIELDS.get(name) ?? [];
     if (!accepts)

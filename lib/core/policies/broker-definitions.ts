@@ -1,5 +1,6 @@
 /** Translates the entries of a RabbitMQ or LavinMQ export, and notes what Varve has no equivalent for (SPEC POL9). */
 
+import { asFields, isFields } from '../../wire/fields.ts';
 import {
   Arguments,
   declaredExchangeFields,
@@ -10,7 +11,7 @@ import {
   streamFields,
 } from '../amqp/declarations.ts';
 import { DELAYED_TYPE, EXCHANGE_TYPES, STANDARD_EXCHANGES } from '../exchanges/exchange.ts';
-import { type Fields, isFields } from '../log/field-table.ts';
+import type { Fields } from '../log/field-table.ts';
 import { type BrokerPolicy, brokerPolicy } from './broker-policies.ts';
 import type {
   Broker,
@@ -60,7 +61,7 @@ function* isBareExport(document: DefinitionsDocument): Generator<void, boolean> 
   if (hasOwnSection || !hasBrokerField) return false;
   for (const [section, known] of Object.entries(BROKER_FIELDS))
     for (const entry of document.list(section) ?? []) {
-      if (!Object.keys(Object(entry)).every((key) => known.test(key))) return false;
+      if (!Object.keys(asFields(entry)).every((key) => known.test(key))) return false;
       yield;
     }
   return true;
@@ -136,7 +137,7 @@ export class BrokerTranslator {
         destination,
         destination_type: changed ?? destination_type,
         routing_key,
-        arguments: { ...Object(fields['arguments']) },
+        arguments: { ...asFields(fields['arguments']) },
       },
     };
   }

@@ -1,7 +1,8 @@
 /** Gives a broker's policies the reach that they had there, and finds the results that still differ (SPEC POL13). */
 
+import { isFields } from '../../wire/fields.ts';
 import { meansNone } from '../amqp/declarations.ts';
-import { compareFields, type Fields, isFields } from '../log/field-table.ts';
+import { compareFields, type Fields } from '../log/field-table.ts';
 import type { Broker, Definitions, Skip, Unsupported } from './definitions.ts';
 import { patternError } from './pattern.ts';
 import {

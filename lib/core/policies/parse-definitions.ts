@@ -1,5 +1,6 @@
 /** Parses a whole definitions document before anything is changed. Errors name the entry by its path (SPEC POL7). */
 
+import { asFields, isFields } from '../../wire/fields.ts';
 import { parseArguments, ROUTING_KEY_BYTES_MAX, routingKeyError } from '../exchanges/binding.ts';
 import { CANONICAL_DEPTH_MAX } from '../exchanges/canonical-json.ts';
 import { parseExchangeName } from '../exchanges/exchange.ts';
@@ -13,7 +14,6 @@ import {
   type Fields,
   type FieldTable,
   invalidSetting,
-  isFields,
   parseFields,
   type RejectedSetting,
   textType,
@@ -94,7 +94,11 @@ function* brokerEntries(document: DefinitionsDocument): Generator<BrokerEntry> {
     for (const { path, fields } of entriesOf(document, key)) {
       // RabbitMQ exports operator policies as parameters.
       yield fields['component'] === 'operator_policy'
-        ? { section: 'operator_policies', path, fields: { ...fields, ...Object(fields['value']) } }
+        ? {
+            section: 'operator_policies',
+            path,
+            fields: { ...fields, ...asFields(fields['value']) },
+          }
         : { path, fields };
     }
   for (const section of SECTIONS)

@@ -1,5 +1,7 @@
 /** A policy's pattern: RE2 syntax, which can start with `^(?!…)` to exclude names (SPEC POL1). */
+
 import { RE2JS } from 're2js';
+import { asFields } from '../../wire/fields.ts';
 import { PATTERN_COST_MAX, patternCost, TOKEN } from './pattern-cost.ts';
 
 /** Matching is linear in the name, times the size of the compiled pattern. */
@@ -51,6 +53,6 @@ export function patternError(pattern: string): string | undefined {
       ? 'is too complex; use smaller repetition counts'
       : undefined;
   } catch (error) {
-    return `${Object(error).message}; use RE2 syntax, which has no backreferences, and no lookaround except ^(?!…) at the start`;
+    return `${asFields(error)['message']}; use RE2 syntax, which has no backreferences, and no lookaround except ^(?!…) at the start`;
   }
 }

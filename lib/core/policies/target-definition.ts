@@ -1,13 +1,8 @@
 /** A push target in a definitions document: the field `push` of a group or queue (SPEC POL12). */
 
+import { isFields } from '../../wire/fields.ts';
 import type { GroupName } from '../groups/group.ts';
-import {
-  compareFields,
-  FieldError,
-  type Fields,
-  invalidSetting,
-  isFields,
-} from '../log/field-table.ts';
+import { compareFields, FieldError, type Fields, invalidSetting } from '../log/field-table.ts';
 import type { StreamName } from '../log/ids.ts';
 import { fieldsWithSecrets, keepsPause, parseTarget, targetFields } from '../push/parse-target.ts';
 import type { PushTarget } from '../push/target.ts';

@@ -1,5 +1,6 @@
 /** Parses and serializes push targets (SPEC PU1). No error repeats a secret or a URL. */
 
+import { isFields } from '../../wire/fields.ts';
 import { formatDuration } from '../log/duration.ts';
 import type { DeclaredOf, Fields, FieldTable, RejectedSetting } from '../log/field-table.ts';
 import {
@@ -9,7 +10,6 @@ import {
   flagType,
   integerType,
   invalidSetting,
-  isFields,
   objectType,
   parseDeclared,
   tryParse,

@@ -1,5 +1,6 @@
 /** Queue settings: their table, their parser, and the stream and group settings derived from them (SPEC Q1, Q8, Q9). */
 
+import { asFields } from '../../wire/fields.ts';
 import {
   checkDeadLetterFields,
   DEAD_LETTER_ALIASES,
@@ -212,7 +213,7 @@ export function newestSetting(
     const value = settings[name] ?? settings[name.replaceAll('_', '-')] ?? null;
     return newerValue === undefined ? value !== null : value === newerValue;
   });
-  const hasJitter = typeof Object(settings['backoff']).jitter === 'number';
+  const hasJitter = typeof asFields(settings['backoff'])['jitter'] === 'number';
   if (hasJitter && (found?.[1].roles.layout ?? 0) <= JITTER.layout) return JITTER;
   return found && { field: found[0], layout: found[1].roles.layout };
 }
@@ -341,9 +342,12 @@ export interface StatedCapacity {
 }
 
 function capacitiesOf({ gateway }: QueueDefinition): readonly ConsumerCapacity[] {
-  return Object.entries<StatedCapacity>(Object(gateway?.['consumers'])).map(
-    ([member, { capacity = 0, stated_ms: atMs = 0 }]) => ({ member, capacity, atMs }),
-  );
+  const stated = asFields(gateway?.['consumers']) as Readonly<Record<string, StatedCapacity>>;
+  return Object.entries(stated).map(([member, { capacity = 0, stated_ms: atMs = 0 }]) => ({
+    member,
+    capacity,
+    atMs,
+  }));
 }
 
 /** Derived on every load, so a settings change is one write. A queue with a push target does not expire (SPEC PU2). */

@@ -1,4 +1,5 @@
 /** Accepts a cron expression, or says how to write it (SPEC SC1). */
+import { asFields } from '../../wire/fields.ts';
 import { parseDuration } from '../log/duration.ts';
 import { invalidSetting } from '../log/field-table.ts';
 import { quote } from '../quote.ts';
@@ -48,9 +49,9 @@ function endsWithYear(fields: readonly string[]): boolean {
 }
 
 function fieldProblem(fields: readonly string[], error: unknown): string {
-  const { field: libraryName } = Object(error);
+  const { field: libraryName } = asFields(error);
   const at = CRON_FIELDS.findIndex(
-    ({ name }) => name === libraryName?.replace('dayOfWeek', 'weekday'),
+    ({ name }) => name === String(libraryName).replace('dayOfWeek', 'weekday'),
   );
   const field = CRON_FIELDS[at];
   const value = fields.at(at - CRON_FIELDS.length);

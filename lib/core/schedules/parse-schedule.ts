@@ -1,4 +1,6 @@
 /** Parses and formats the declaration of a schedule (SPEC SC1). */
+
+import { isFields } from '../../wire/fields.ts';
 import { DELAY_MS_MAX, parseDeliverAt } from '../delayed/delay.ts';
 import type { DestinationName } from '../exchanges/binding.ts';
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../exchanges/exchange.ts';
@@ -11,7 +13,6 @@ import {
   type FieldTable,
   flagType,
   invalidSetting,
-  isFields,
   parseDeclared,
   pickFields,
   textType,

@@ -4,6 +4,7 @@
  */
 
 import { isCorrupt } from '../../ports/store-error.ts';
+import { asFields } from '../../wire/fields.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
 import { FRAME, type Frame } from './codec/frames.ts';
 import {
@@ -217,7 +218,7 @@ export class Channel {
     this.#audit(method);
     if (this.#failure || WITHOUT_OK.has(method.name)) return;
     if (!('noWait' in method && method.noWait))
-      this.#context.send({ ...Object(fields), name: `${method.name}-ok` } as OutgoingMethod);
+      this.#context.send({ ...asFields(fields), name: `${method.name}-ok` } as OutgoingMethod);
     if (MAY_ADD_CREDIT.has(method.name)) this.deliveries.activate();
   }
 

@@ -7,6 +7,7 @@ import type { AmqpProperties } from '../../core/log/properties.ts';
 import type { MessageInput } from '../../services/publish/batch-builder.ts';
 import { withHeaders } from '../../services/shared/record-headers.ts';
 import { equalBytes, memoizeBytes } from '../../wire/bytes.ts';
+import { asFields } from '../../wire/fields.ts';
 import { dropFields } from '../../wire/json-text.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import { asBuffer, NO_BYTES } from '../shared/writer.ts';
@@ -45,7 +46,7 @@ export function toMetadata(values: Properties, nowMs: number): Metadata {
     if (name === 'headers') continue;
     const value = values[name as keyof Properties];
     if (Buffer.isBuffer(value))
-      amqp['base64'] = { ...Object(amqp['base64']), [name]: value.toString('base64') };
+      amqp['base64'] = { ...asFields(amqp['base64']), [name]: value.toString('base64') };
     else if (name === 'delivery_mode' || name === 'cluster_id') amqp[name] = value;
     else if (name !== 'content_type') properties[name] = value;
   }

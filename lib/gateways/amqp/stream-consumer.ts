@@ -1,4 +1,5 @@
 /** Feeds one consumer from a stream, with prefetch as credit and optional offset tracking (SPEC AM14). */
+
 import { type ConsumerName, offset, type StreamName } from '../../core/log/ids.ts';
 import { isPastEnd } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
@@ -15,6 +16,7 @@ import {
   type Subscription,
   type Write,
 } from '../../services/subscriptions/consumer.ts';
+import { asFields } from '../../wire/fields.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import { isRelativeStart } from '../../wire/relative-start.ts';
 import { reportSkipped } from '../shared/skipped-offsets.ts';
@@ -79,9 +81,11 @@ function advance(
 
 function exchangeOf({ properties }: WireRecord): string {
   const hasOne = properties && asBuffer(properties).includes('"exchange"');
-  const { exchange = '' } = hasOne ? Object(parsePart(properties)['amqp']) : {};
+  const { exchange = '' } = hasOne ? asFields(parsePart(properties)['amqp']) : {};
   // A message that was republished over HTTP can name anything.
-  return Buffer.byteLength(exchange) <= SHORT_STRING_BYTES_MAX ? exchange : '';
+  return typeof exchange === 'string' && Buffer.byteLength(exchange) <= SHORT_STRING_BYTES_MAX
+    ? exchange
+    : '';
 }
 
 class StreamSubscription implements Subscription {

@@ -201,8 +201,9 @@ function newParser(protocolVersion?: number) {
   };
   const created = parser({ protocolVersion }).on('packet', keep).on('error', keep);
   // The parser groups user properties by name, and has no public way to get their order.
-  const parsePair: () => { name: string } = Object(created)._parseStringPair.bind(created);
-  Object(created)._parseStringPair = () => {
+  const internals = created as typeof created & { _parseStringPair(): { name: string } };
+  const parsePair = internals._parseStringPair.bind(created);
+  internals._parseStringPair = () => {
     const pair = parsePair();
     names.push(pair.name);
     return pair;
@@ -227,7 +228,7 @@ function decode(frame: Buffer, version: number): Packet {
   const will = packet.cmd === 'connect' ? packet.will : undefined;
   checkText(
     textOf(packet) +
-      checkProperties(packet.cmd, Object(packet).properties) +
+      checkProperties(packet.cmd, 'properties' in packet ? packet.properties : undefined) +
       checkProperties('will', will?.properties),
     frame,
   );

@@ -3,17 +3,17 @@
 import { HIDDEN_NAME, hiddenSettings } from '../../core/access/hidden-names.ts';
 import type { Principal } from '../../core/access/permission.ts';
 import type { Fields } from '../../core/log/field-table.ts';
-import { isObject } from '../body/json-body.ts';
+import { isFields } from '../../wire/fields.ts';
 
 /** Takes one resource or a page of them. */
 export function hideSettings<Json>(principal: Principal, json: Json): Json {
-  if (principal.kind === 'anyone' || !isObject(json)) return json;
+  if (principal.kind === 'anyone' || !isFields(json)) return json;
   const { items, settings, effective_settings: effective } = json;
   return {
     ...hideDeclared(principal, json),
     ...(Array.isArray(items) && { items: items.map((item) => hideSettings(principal, item)) }),
-    ...(isObject(settings) && { settings: hideDeclared(principal, settings) }),
-    ...(isObject(effective) && { effective_settings: hideEffective(principal, effective) }),
+    ...(isFields(settings) && { settings: hideDeclared(principal, settings) }),
+    ...(isFields(effective) && { effective_settings: hideEffective(principal, effective) }),
   } as Json;
 }
 

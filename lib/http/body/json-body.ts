@@ -1,9 +1,11 @@
 /** Strict JSON input: converted to valid UTF-8, with no rounded integers (SPEC Words, P10). */
+
 import { isUtf8 } from 'node:buffer';
 import { exactNumber } from '../../core/exact-number.ts';
 import { quote } from '../../core/quote.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { jsonToUtf8, startsWith } from '../../wire/charset.ts';
+import { isFields } from '../../wire/fields.ts';
 import { jsonValueEnd, skipSpace } from '../../wire/json-grammar.ts';
 import type { JsonPiece } from '../../wire/json-text.ts';
 import { tooLarge } from './read-body.ts';
@@ -142,12 +144,8 @@ export function pieceOf(source: Uint8Array): JsonPiece {
 }
 
 export function asObject(value: unknown, fieldPath: string): JsonObject {
-  if (isObject(value)) return value;
+  if (isFields(value)) return value;
   throw invalid(fieldPath, `${fieldPath} must be a JSON object`);
-}
-
-export function isObject(value: unknown): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 const LETTERS = new Map<string, boolean | null>([

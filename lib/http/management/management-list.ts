@@ -1,10 +1,12 @@
 /** The query parameters of RabbitMQ's management API: filtering, sorting, pages and columns (SPEC MG2). */
-import { type Fields, isFields } from '../../core/log/field-table.ts';
+
+import type { Fields } from '../../core/log/field-table.ts';
 import { compilePattern, hasExclusion, patternError } from '../../core/policies/pattern.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { inWaves } from '../../services/shared/in-waves.ts';
 import { invalid } from '../../services/shared/log-error.ts';
 import { paced } from '../../services/shared/paced.ts';
+import { asFields, isFields } from '../../wire/fields.ts';
 import { RawJson } from '../shared/response.ts';
 
 /** Counting a queue takes several reads. */
@@ -103,7 +105,7 @@ function integerIn(query: URLSearchParams, name: string, max: number): number | 
 }
 
 function valueAt(fields: Fields, path: string): unknown {
-  return path.split('.').reduce<unknown>((value, key) => Object(value)[key], fields);
+  return path.split('.').reduce<unknown>((value, key) => asFields(value)[key], fields);
 }
 
 function compare(a: unknown, b: unknown): number {

@@ -7,6 +7,7 @@ import type { DefinitionsDocument } from '../../core/policies/definitions.ts';
 import { ENTRIES_MAX } from '../../core/policies/parse-definitions.ts';
 import { quote } from '../../core/quote.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
+import { asFields, type JsonWithRaw } from '../../wire/fields.ts';
 import { headerTexts } from '../../wire/header-texts.ts';
 import { type JsonPiece, scanFirstElements, visitFields } from '../../wire/json-text.ts';
 import {
@@ -38,9 +39,9 @@ export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): Defi
       const [path, text] = [`${key}[${at}]`, bytes.subarray(start, end)];
       const entry = parseExactJson(text, path);
       warnings.checkSettings(entry, `${path}.`);
-      if (key === 'bindings') warnings.checkBinding(Object(entry), `${path}.`);
+      if (key === 'bindings') warnings.checkBinding(asFields(entry), `${path}.`);
       yield isObjectAt(bytes, { start })
-        ? withVerbatimParts(key, Object(entry), { text, path })
+        ? withVerbatimParts(key, asFields(entry), { text, path })
         : entry;
     }
   }
@@ -124,7 +125,7 @@ function hasField(bytes: Uint8Array, field: string, sections: readonly Entries[]
 
 /** Binding arguments match by the digits that they were written with (SPEC X1). */
 function withDigits(text: Uint8Array, path: string): unknown {
-  const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
+  const { rawJSON } = JSON as JsonWithRaw;
   return JSON.parse(utf8Text(text, path), (_key, value, context?: { source: string }) =>
     typeof value === 'number' && context ? rawJSON(context.source) : value,
   );

@@ -1,10 +1,12 @@
 /** Extracts what a failed call's response says about the cause, as short lines without the target's secrets (SPEC PU19). */
+
 import {
   ERROR_TYPE_BYTES_MAX,
   type HandlerError,
   truncatedReason,
 } from '../../core/groups/failure-reason.ts';
 import type { PushTarget } from '../../core/push/target.ts';
+import { asFields } from '../../wire/fields.ts';
 
 const REQUEST_ID_BYTES_MAX = 64;
 const REDACTED = '[redacted]';
@@ -38,7 +40,7 @@ function fieldsOf(payload: string): {
   readonly errorMessage?: unknown;
 } {
   try {
-    return Object(JSON.parse(payload));
+    return asFields(JSON.parse(payload));
   } catch {
     return { errorType: /"errorType": ?"([^"\\]+)"/.exec(payload)?.[1], errorMessage: payload };
   }

@@ -15,6 +15,7 @@ import { Agent as HttpsAgent } from 'node:https';
 import { connect, isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { CallResult } from '../../core/push/target.ts';
+import { asFields } from '../../wire/fields.ts';
 import { REPORT_PATTERN } from './failure-report.ts';
 import type { Payload } from './payloads.ts';
 
@@ -129,7 +130,7 @@ function established(socket: Duplex, event: string, code: string): Promise<void>
     };
     const timer = setTimeout(fail, CONNECT_MS_MAX, 'connect_timeout').unref();
     socket.on('error', (error) =>
-      fail(Object(error).code === 'ECONNREFUSED' ? 'connection_refused' : code),
+      fail(asFields(error)['code'] === 'ECONNREFUSED' ? 'connection_refused' : code),
     );
     socket.once(event, () => {
       clearTimeout(timer);

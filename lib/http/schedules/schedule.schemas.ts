@@ -1,4 +1,5 @@
 /** The request and response forms of a schedule. */
+
 import * as z from 'zod';
 import { DELAY_HEADER } from '../../core/delayed/delay.ts';
 import type { Fields } from '../../core/log/field-table.ts';
@@ -22,6 +23,7 @@ import { BatchBuilder } from '../../services/publish/batch-builder.ts';
 import { damagedSchedule } from '../../services/schedules/run-schedules.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { parsePart } from '../../services/shared/record-headers.ts';
+import { asFields } from '../../wire/fields.ts';
 import { decodeRecord } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import { pieceOf } from '../body/json-body.ts';
@@ -159,7 +161,7 @@ export function withEncodedMessage(
   addMessageObject(builder, { source, piece: pieceOf(source), fieldPath });
   const { batch, delayed, messageIds, keys } = builder.finish();
   const hasDelayHeader =
-    fields['exchange'] && DELAY_HEADER in Object(Object(fields['message']).headers);
+    fields['exchange'] && DELAY_HEADER in asFields(asFields(fields['message'])['headers']);
   const delay = hasDelayHeader ? `${fieldPath}.headers.${DELAY_HEADER}` : delayed[0]?.field;
   const key = keys && `${fieldPath}.idempotency_key`;
   const refused = messageIds.length > 0 ? `${fieldPath}.publishing_id` : (key ?? delay);

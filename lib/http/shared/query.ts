@@ -2,12 +2,14 @@
  * Strict query parsing and schema validation. Repeated, unknown and malformed parameters are rejected, so a typo
  * never falls back to a default. Only `filter` may repeat (SPEC F1).
  */
+
 import * as z from 'zod';
 import { exactNumber } from '../../core/exact-number.ts';
 import { joinFilters } from '../../core/filter/parse-filter.ts';
 import { describeValue } from '../../core/quote.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
-import { isObject, type JsonObject } from '../body/json-body.ts';
+import { isFields } from '../../wire/fields.ts';
+import type { JsonObject } from '../body/json-body.ts';
 
 const POSITIONS: ReadonlySet<string> = new Set(['from', 'from_default']);
 
@@ -66,7 +68,7 @@ const NEVER_NULL = new Set([
 
 /** Removes the null fields that mean "absent". */
 function withoutNulls(value: unknown, schema: unknown): unknown {
-  if (!isObject(value) || !mayHaveNull(value)) return value;
+  if (!isFields(value) || !mayHaveNull(value)) return value;
   const type = schema instanceof z.ZodOptional ? schema.unwrap() : schema;
   if (!(type instanceof z.ZodObject)) return value;
   const { shape } = type;
@@ -86,13 +88,13 @@ function withoutNulls(value: unknown, schema: unknown): unknown {
 /** Inspecting a schema takes longer than validating most bodies. */
 function mayHaveNull(value: JsonObject, depth = 1): boolean {
   return Object.values(value).some(
-    (field) => field === null || (isObject(field) && (depth === 0 || mayHaveNull(field, 0))),
+    (field) => field === null || (isFields(field) && (depth === 0 || mayHaveNull(field, 0))),
   );
 }
 
 /** An empty receive returns `"claim": null`, which workers pass on in the next `settle`. */
 function isUnset(name: string, value: unknown): boolean {
-  return value === null || (name === 'settle' && isObject(value) && value['claim'] === null);
+  return value === null || (name === 'settle' && isFields(value) && value['claim'] === null);
 }
 
 export function parseQuery<Query extends z.ZodObject>(url: string, schema: Query): z.output<Query> {

@@ -9,6 +9,7 @@ import { farFutureWarning } from '../../core/log/position-warnings.ts';
 import { bindingKeyWarning } from '../../core/mqtt/topics.ts';
 import { deletesStreams, neverAppliesWarning, type Policy } from '../../core/policies/policy.ts';
 import type { RolloutProgress } from '../../services/policies/change-policies.ts';
+import { asFields } from '../../wire/fields.ts';
 import { lazy } from '../schemas/lazy.ts';
 
 export interface Warning {
@@ -118,15 +119,15 @@ export class Warnings {
       deduplication,
       delete_after,
       idempotency_window,
-    } = Object(settings);
+    } = asFields(settings);
     checkCacheSize(deduplication, `${path}deduplication`, this);
     this.#checkBackOff(`${path}backoff`, backoff);
-    this.#checkBackOff(`${path}definition.backoff`, definition?.backoff);
+    this.#checkBackOff(`${path}definition.backoff`, asFields(definition)['backoff']);
     this.#checkAge(`${path}max_age`, own);
     this.#checkAge(`${path}idempotency_window`, idempotency_window);
     this.#checkAge(`${path}delete_after`, delete_after);
     for (const key of ['max-age', 'max_age', 'delete-after', 'delete_after'])
-      this.#checkAge(`${path}definition.${key}`, definition?.[key]);
+      this.#checkAge(`${path}definition.${key}`, asFields(definition)[key]);
   }
 
   #checkBackOff(field: string, backoff: unknown): void {

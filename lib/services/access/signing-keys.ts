@@ -2,6 +2,7 @@
 
 import { type CryptoKey, createLocalJWKSet, errors, type JWK } from 'jose';
 import { quote } from '../../core/quote.ts';
+import { asFields } from '../../wire/fields.ts';
 
 const RSA_BITS_MIN = 2_048;
 
@@ -44,8 +45,8 @@ export async function importKeys(
 async function importKey(keys: JWK[], alg: string): Promise<CryptoKey | string | undefined> {
   try {
     const key = await createLocalJWKSet({ keys })({ alg });
-    const { modulusLength: bits = RSA_BITS_MIN } = Object(key.algorithm);
-    return bits < RSA_BITS_MIN ? `it has ${bits} bits, and RSA needs ${RSA_BITS_MIN}` : key;
+    const { modulusLength: bits = RSA_BITS_MIN } = asFields(key.algorithm);
+    return Number(bits) < RSA_BITS_MIN ? `it has ${bits} bits, and RSA needs ${RSA_BITS_MIN}` : key;
   } catch (error) {
     if (error instanceof errors.JWKSNoMatchingKey) return undefined;
     if (error instanceof errors.JWKSMultipleMatchingKeys) return 'its kid is listed more than once';

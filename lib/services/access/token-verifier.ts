@@ -8,6 +8,7 @@ import { principalOf } from '../../core/access/token-claims.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { KeySource } from '../../ports/key-source.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
+import { asFields } from '../../wire/fields.ts';
 import { LogError } from '../shared/log-error.ts';
 import { unauthenticated } from './authorize.ts';
 import { importKeys, type SigningKeys, slotOf } from './signing-keys.ts';
@@ -110,7 +111,7 @@ export class TokenVerifier {
   }
 
   async #load(): Promise<KeySet> {
-    const { keys } = Object(await this.#dependencies.keys.load());
+    const { keys } = asFields(await this.#dependencies.keys.load());
     if (!Array.isArray(keys) || !keys.every((key) => key instanceof Object))
       throw new Error('the key set must be a JSON object with a "keys" array of objects');
     if (keys.some((key) => key.d !== undefined))
