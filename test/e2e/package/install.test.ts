@@ -31,6 +31,7 @@ import {
   LEDGER_CHANGES,
   startLedgerAfterFailure,
 } from './ledger-example.ts';
+import { testLedgerOnLambda } from './ledger-on-lambda.ts';
 import { testShopExample } from './shop-example.ts';
 import { testStartingPages } from './starting-pages.ts';
 
@@ -323,6 +324,9 @@ describe('the serverless guides', () => {
       env: { ...env, ...CDK },
       local: () => ({ url, emulator, output }),
     }));
+
+  describe('examples/ledger', () =>
+    testLedgerOnLambda({ at, sh, env: { ...env, ...CDK }, emulator: () => emulator }));
 
   describe('examples/shop', () =>
     testShopExample({ at, sh, env: { ...env, ...CDK }, emulator: () => emulator }));

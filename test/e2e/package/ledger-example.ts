@@ -38,7 +38,7 @@ async function copyExample({ at, sh, env }, folder) {
 export async function followLedgerExample({ at, sh, env }) {
   const { url, options, run } = await copyExample({ at, sh, env }, EXAMPLE);
   const show = () => run('node show.ts balances balances-v2 reserves || true');
-  const [develop, compete, payInterest, fix, rebuild, developNew, work, exportAll] = Array.from(
+  const [develop, compete, payInterest, fix, rebuild, developNew, work, , , exportAll] = Array.from(
     readFileSync(at('tarball/node_modules/varve/docs/events.md'), 'utf8').matchAll(
       /^```sh\n(.*?)^```/gms,
     ),
