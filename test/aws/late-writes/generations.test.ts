@@ -180,14 +180,14 @@ describe('a marker', () => {
 
   test('costs an hourly sweep, and two writes', async () => {
     const { fleet, api } = await withStream();
-    const { markerSweep, removeMarker } = OPERATION_UNITS;
+    const { markerSweep, removeMarker, recordUptime } = OPERATION_UNITS;
     const sum = (costs, field) => costs.reduce((total, cost) => total + cost[field], 0);
 
     const day = await costsOf(fleet, () => maintainHourly(api, 24));
     const again = await costsOf(fleet, () => api.maintain());
     const hourly = await costsOf(fleet, () => maintainHourly(api, 1));
 
-    expect(sum(day, 'writeUnits')).toBe(removeMarker.writeUnits);
+    expect(sum(day, 'writeUnits')).toBe(removeMarker.writeUnits + 24 * recordUptime.writeUnits);
     // The rest of the difference is the hourly look at the four shards of delayed messages.
     expect(sum(hourly, 'readUnits') - sum(again, 'readUnits')).toBe(markerSweep.readUnits + 4);
   });
