@@ -63,7 +63,10 @@ async function openFolderFixture(fixture) {
   const store = await openFolder({
     folder: folder.path,
     writer: 'inline',
-    clock: { nowMs: () => parts?.clock.nowMs() ?? fixture.nowMs, elapsedMs: () => parts?.clock.elapsedMs() ?? 0 },
+    clock: {
+      nowMs: () => parts?.clock.nowMs() ?? fixture.nowMs,
+      elapsedMs: () => parts?.clock.elapsedMs() ?? 0,
+    },
     telemetry: { error: (...report) => parts.telemetry.error(...report) },
   });
   const api = apiOn((given) => {
