@@ -45,4 +45,5 @@ export async function publish({ log }: EmbeddedStore, number: number, times: rea
 export const firstOf = async ({ log }: EmbeddedStore, number: number) =>
   (await log.tail(streamName(`s${number}`)))?.first;
 
-export const by = (clock: ManualClock, ms: number) => clock.set(NOW + ms);
+/** Lets time pass until `ms` after the start. A step of the clock would make `max_age` wait. */
+export const by = (clock: ManualClock, ms: number) => void clock.advance(NOW + ms - clock.nowMs());

@@ -1,5 +1,8 @@
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, test } from 'vitest';
 import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
+import { StreamTable } from '../../../lib/embedded/streams/stream-table.ts';
 import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
 import { at, batchOfSize, idOf, streamName } from '../../support/batches.ts';
 import {
@@ -73,22 +76,22 @@ describe('scheduled retention', () => {
     by(store.clock, 61_000);
     const stop = new AbortController();
     const { clock } = store;
-    // The clock is read for expired keys, before each query and before each step.
-    let calls = 0;
+    using database = new DatabaseSync(join(store.folder, 'varve.db'), { readOnly: true });
+    const streams = new StreamTable(database);
+    // Each step reads the clock, so this aborts during the second.
     const nowMs = clock.nowMs;
     clock.nowMs = () => {
-      calls++;
-      if (calls === 3) stop.abort();
+      if (streams.byId(idOf(2)).state.first > 0) stop.abort();
       return nowMs();
     };
 
     expect(await store.maintenance.run(stop.signal)).toEqual({
-      done: 1,
+      done: 2,
       failed: 0,
-      overdueMs: 990,
-      trimmed: [idOf(2)],
+      overdueMs: 980,
+      trimmed: [idOf(2), idOf(3)],
     });
-    expect(await run(store)).toMatchObject({ overdueMs: 0, trimmed: [idOf(3), idOf(1)] });
+    expect(await run(store)).toMatchObject({ overdueMs: 0, trimmed: [idOf(1)] });
   });
 
   test('T13: has no work for a deleted stream', async () => {
@@ -129,7 +132,7 @@ describe('scheduled retention', () => {
     isFull = true;
 
     expect(() => writer.commit([append])).toThrow('too little room');
-    expect(writer.retain(idOf(1), NOW + 60_000)).toEqual({ first: 1, dropped: 1 });
+    expect(writer.retain(idOf(1), { nowMs: NOW + 60_000 })).toEqual({ first: 1, dropped: 1 });
     while (writer.sweep());
     expect(database.prepare('SELECT base FROM run').all()).toEqual([{ base: 1 }]);
     database.close();
