@@ -1,6 +1,6 @@
 /**
- * A folder's record of downtime. Only one process has the folder, so its copy in memory is current. The writer reads the
- * stored one, which is therefore saved before any write that can delete by time.
+ * A folder's record of downtime. Only one process has the folder, so its copy in memory is current. The writer has its own,
+ * which is therefore brought up to date before any write that can delete by time.
  */
 import {
   type ClockReading,
@@ -35,7 +35,7 @@ export interface FolderUptimeDependencies {
 export class FolderUptime {
   readonly #dependencies: FolderUptimeDependencies;
   #record: UptimeRecord | undefined;
-  #saved: UptimeRecord | undefined;
+  #sent: UptimeRecord | undefined;
   #last: ClockReading;
   /** Since the last call of {@link record}. */
   #foundMs = 0;
@@ -43,7 +43,7 @@ export class FolderUptime {
   constructor(dependencies: FolderUptimeDependencies) {
     this.#dependencies = dependencies;
     this.#record = dependencies.stored;
-    this.#saved = dependencies.stored;
+    this.#sent = dependencies.stored;
     this.#last = readClock(dependencies.clock);
   }
 
@@ -65,36 +65,31 @@ export class FolderUptime {
     return uptime;
   }
 
-  /** The writer that every other part of the store must use. It keeps the order of calls. */
+  /** The writer that every other part of the store must use. It delays no call, because the writer runs them in order. */
   guardedWriter(): StoreWriter {
     const { writer } = this.#dependencies;
-    let saving: Promise<void> | undefined;
     return {
       call: (method, ...args) => {
-        const isDeleting = DELETING_BY_TIME.has(method);
-        const unsaved = isDeleting && !saving && this.#unsaved();
-        if (unsaved)
-          saving = this.#save(unsaved).finally(() => {
-            saving = undefined;
-          });
-        const write = () => writer.call(method, ...args);
-        return saving ? saving.then(write, isDeleting ? undefined : write) : write();
+        const unsent = DELETING_BY_TIME.has(method) && this.#unsent();
+        // The writer knows the record even if it cannot store it, and the next call of `record` reports that.
+        if (unsent) this.#save(unsent).catch(() => {});
+        return writer.call(method, ...args);
       },
-      close: () => Promise.allSettled([saving]).then(() => writer.close()),
+      close: () => writer.close(),
     };
   }
 
   /** An unchanged list of downtimes keeps its identity. */
-  #unsaved(): Uptime | undefined {
+  #unsent(): Uptime | undefined {
     const uptime = this.current();
-    const saved = this.#saved;
-    const isSaved = uptime.downtimes === saved?.downtimes && uptime.steppedMs === saved.steppedMs;
-    return isSaved ? undefined : uptime;
+    const sent = this.#sent;
+    const isSent = uptime.downtimes === sent?.downtimes && uptime.steppedMs === sent.steppedMs;
+    return isSent ? undefined : uptime;
   }
 
-  async #save(record: UptimeRecord): Promise<void> {
-    await this.#dependencies.writer.call('saveUptime', record);
-    this.#saved = record;
+  #save(record: UptimeRecord): Promise<void> {
+    this.#sent = record;
+    return this.#dependencies.writer.call('saveUptime', record);
   }
 
   #hasSpace(): boolean {

@@ -15,7 +15,7 @@ import { applyTrim, type StreamState } from '../../core/log/stream-state.ts';
 import { isAgeInDoubt } from '../../core/uptime.ts';
 import { GroupHolders } from '../groups/group-table.ts';
 import type { RemovalQueue } from '../maintenance/removal-queue.ts';
-import { UptimeTable } from '../maintenance/uptime-table.ts';
+import type { UptimeTable } from '../maintenance/uptime-table.ts';
 import { SegmentTable } from './segment-table.ts';
 
 /** The stream's name, its next offset, its logical bytes and the time at which retention is evaluated. */
@@ -28,6 +28,11 @@ export interface RetentionMoment {
   readonly isChange?: boolean;
 }
 
+interface RetentionParts {
+  readonly removals: RemovalQueue;
+  readonly uptime: UptimeTable;
+}
+
 export class SegmentRetention {
   readonly #segments: SegmentTable;
   readonly #due: RetentionTable;
@@ -36,12 +41,16 @@ export class SegmentRetention {
   readonly #uptime: UptimeTable;
   readonly #recheckMs: number;
 
-  constructor(database: DatabaseSync, removals: RemovalQueue, maintainEveryMs?: number) {
+  constructor(
+    database: DatabaseSync,
+    { removals, uptime }: RetentionParts,
+    maintainEveryMs?: number,
+  ) {
     this.#recheckMs = groupRecheckMs(maintainEveryMs);
     this.#segments = new SegmentTable(database);
     this.#due = new RetentionTable(database);
     this.#removals = removals;
-    this.#uptime = new UptimeTable(database);
+    this.#uptime = uptime;
     this.#groups = new GroupHolders(database);
   }
 

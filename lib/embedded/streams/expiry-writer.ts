@@ -10,7 +10,7 @@ import {
 import type { StreamId } from '../../core/log/ids.ts';
 import type { UptimeRecord } from '../../core/uptime.ts';
 import { GroupHolders } from '../groups/group-table.ts';
-import { UptimeTable } from '../maintenance/uptime-table.ts';
+import type { UptimeTable } from '../maintenance/uptime-table.ts';
 import { transact } from '../sqlite/transaction.ts';
 import type { ExpiryTable } from './expiry-table.ts';
 import { type StoredStream, StreamTable } from './stream-table.ts';
@@ -26,11 +26,11 @@ export class ExpiryWriter {
   readonly #delayed: StatementSync;
   readonly #removeStream: StreamWriter['removeIn'];
 
-  constructor(database: DatabaseSync, removeStream: StreamWriter['removeIn']) {
+  constructor(database: DatabaseSync, removeStream: StreamWriter['removeIn'], uptime: UptimeTable) {
     this.#database = database;
     this.#streams = new StreamTable(database);
     this.#expiry = this.#streams.expiry;
-    this.#uptime = new UptimeTable(database);
+    this.#uptime = uptime;
     this.#holders = new GroupHolders(database, { holdsEverything: true });
     this.#binding = database.prepare('SELECT 1 FROM binding WHERE stream = ? LIMIT 1');
     this.#delayed = database.prepare('SELECT 1 FROM held WHERE place = ? LIMIT 1');
@@ -63,7 +63,7 @@ export class ExpiryWriter {
   }
 
   saveUptime(record: UptimeRecord): void {
-    transact(this.#database, () => this.#uptime.save(record));
+    this.#uptime.save(record);
   }
 
   #obstacleOf({ no, state }: StoredStream): ExpiryObstacle | undefined {

@@ -16,6 +16,7 @@ import { ExchangeWriter } from '../exchanges/exchange-writer.ts';
 import { RecordWriter } from '../exchanges/record-writer.ts';
 import { type GroupSave, GroupWriter } from '../groups/group-writer.ts';
 import { type RemovalOptions, RemovalQueue } from '../maintenance/removal-queue.ts';
+import { UptimeTable } from '../maintenance/uptime-table.ts';
 import { savePolicies } from '../policies/policy-table.ts';
 import { CommitWriter, type CommitWriterDependencies } from '../publish/commit-writer.ts';
 import { ScheduleTable } from '../schedules/schedule-table.ts';
@@ -45,7 +46,8 @@ export type LogWriter = ReturnType<typeof createLogWriter>;
 export function createLogWriter(database: DatabaseSync, options: LogWriterOptions = {}) {
   const { checkSpace = () => {}, packBytesMin = Number.MAX_SAFE_INTEGER } = options;
   const removals = new RemovalQueue(database, options);
-  const retention = new SegmentRetention(database, removals, options.maintainEveryMs);
+  const uptime = new UptimeTable(database);
+  const retention = new SegmentRetention(database, { removals, uptime }, options.maintainEveryMs);
   // The destructured methods run inside another write's transaction, so they stay out of the table.
   const { invalidate, ...commits } = methodsOf(
     new CommitWriter(database, {
@@ -82,7 +84,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     ...methodsOf(new PackedSegments(database, removals)),
     ...methodsOf(new ConsumerWriter(database)),
     ...methodsOf(new RecordWriter(database)),
-    ...methodsOf(new ExpiryWriter(database, removeStream)),
+    ...methodsOf(new ExpiryWriter(database, removeStream, uptime)),
     ...groups,
     commitWithChanges(appends: readonly Append[], saves: readonly GroupSave[]) {
       const changes: ChangeOutcome[] = [];
@@ -100,9 +102,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
       if (added.length > 0) checkSpace(added.reduce((sum, { record }) => sum + record.length, 0));
       return transact(database, () => writes.map((write) => schedules.save(write, delay)));
     },
-    /** Rewrites and syncs one page, without changing it. */
-    probeDisk: (): void =>
-      transact(database, () => database.exec(`PRAGMA user_version = ${FORMAT_VERSION}`)),
+    probeDisk: (): void => probeDisk(database),
     cancelDelayed: (id: DelayedId) => transact(database, () => delayed.cancel(id)),
     dropOrphans: (): number => {
       const count = transact(database, () => delayed.deleteOrphans());
@@ -114,6 +114,11 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     /** Runs one bounded step of reclaiming storage. Returns false if no work remains. */
     sweep: () => removals.step() || releaseFreePages(database),
   };
+}
+
+/** Rewrites and syncs one page, without changing it. */
+function probeDisk(database: DatabaseSync): void {
+  transact(database, () => database.exec(`PRAGMA user_version = ${FORMAT_VERSION}`));
 }
 
 /** The public methods of a class instance, bound to it. */
