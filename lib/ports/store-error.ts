@@ -44,7 +44,7 @@ export class StoreError extends Error {
 export class ReplacedTable extends StoreError {
   constructor(successor: string) {
     super(
-      `the table was replaced by ${successor} after a restore; deploy with the stage setting serving_table (the parameter ServingTable) set to ${successor}, or start the server with --table ${successor}. To go back instead, see "Restore" in docs/stage.md`,
+      `the table was replaced by ${successor} after a restore; deploy with the stage setting serving_table (the parameter ServingTable) set to ${successor}, or start the server with --table ${successor}. To go back instead, see "Going back" in docs/reference/restoring.md`,
       { kind: 'unavailable', sideEffects: 'none' },
     );
   }
