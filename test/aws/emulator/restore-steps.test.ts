@@ -18,16 +18,22 @@ const endpoint = process.env['AWS_ENDPOINT_URL'];
 const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
 const settings = { region: 'us-east-1', endpoint, credentials };
 
-/** Passes requests to the emulator, but answers two of every three for S3 with a 503. */
+/** The stream and the queue share these, so that one of them meets more failures than a function retries. */
+const LISTING_FAILURES = 7;
+
+/** Passes requests to the emulator, but fails the first listings of versions, and two of every three for S3. */
 async function startFailingProxy() {
   const failed = new Set<string>();
   let count = 0;
+  let listings = 0;
   const server = createServer((incoming, response) => {
     const { method, headers, url } = incoming;
-    if (headers['x-amz-target'] === undefined && ++count % 3 !== 0) {
+    const isOutage = /\bversions\b/.test(url) && ++listings <= LISTING_FAILURES;
+    if (isOutage || (headers['x-amz-target'] === undefined && ++count % 3 !== 0)) {
       failed.add(/\b(?:versions|delete)\b/.exec(url)?.[0] ?? method);
       incoming.resume();
-      response.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
+      const [status, code] = isOutage ? [500, 'InternalError'] : [503, 'SlowDown'];
+      response.writeHead(status).end(`<Error><Code>${code}</Code></Error>`);
       return;
     }
     const forwarded = request(`${endpoint}${url}`, { method, headers }, (answer) =>

@@ -8,7 +8,7 @@ import { CloudFormation } from '@aws-sdk/client-cloudformation';
 import { DescribeTableCommand, DynamoDBClient, PutItemCommand } from '@aws-sdk/client-dynamodb';
 import { IAM } from '@aws-sdk/client-iam';
 import { S3 } from '@aws-sdk/client-s3';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
 import { osls, ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
@@ -29,8 +29,8 @@ const varve = (...args) => runScript(['lib/cli/varve.ts', ...args], environment)
 const layout = async () =>
   JSON.parse((await varve('upgrade', '--table', table, '--status', '--json')).output).layout;
 
-function setLayout(version: number) {
-  const Item = { k: { S: LAYOUT_KEY.k }, s: { S: LAYOUT_KEY.s }, v: { N: `${version}` } };
+function setLayout(version: number, more = {}) {
+  const Item = { k: { S: LAYOUT_KEY.k }, s: { S: LAYOUT_KEY.s }, v: { N: `${version}` }, ...more };
   return new DynamoDBClient(ownerOf(endpoint)).send(new PutItemCommand({ TableName: table, Item }));
 }
 
@@ -44,6 +44,12 @@ test.each([
 ])('U4: a deployment refuses a table of layout %i', async (version, reason) => {
   await setLayout(version);
   await expect(osls(['deploy'], endpoint)).rejects.toThrow(reason);
+});
+
+test('FD12: a deployment without serving_table refuses a table that was replaced', async () => {
+  await setLayout(9_999, { r: { S: 'restored' } });
+  onTestFinished(() => setLayout(LAYOUT_VERSION));
+  await expect(osls(['deploy'], endpoint)).rejects.toThrow(/serving_table .* set to restored/);
 });
 
 async function failDeployment(stage) {
