@@ -7,6 +7,7 @@ import { basename, isAbsolute, join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { type BuildOptions as BundleOptions, build, type Metafile, type Plugin } from 'esbuild';
+import { LOAD_FAILURE } from '../lib/core/load-failure.ts';
 import { ROUTES } from '../lib/http/app.ts';
 import { buildDocument } from '../lib/http/openapi/build-document.ts';
 import { LIBRARIES, prebuiltConsole } from './build-console.ts';
@@ -111,13 +112,24 @@ const lateModules: Plugin = {
     onLoad({ filter: /./, namespace: 'late' }, async ({ path: name }) => {
       const module = LATE_MODULES[name] ?? '';
       const exported = await import(isAbsolute(module) ? pathToFileURL(module).href : module);
-      const getters = Object.keys(exported).map(
-        (key) => `get ${key}() { return (file ??= require('./late/${name}.cjs')).${key}; }`,
-      );
-      return { contents: `let file; module.exports = { ${getters.join(', ')} };` };
+      return { contents: lateGetters(`late/${name}.cjs`, Object.keys(exported)) };
     });
   },
 };
+
+function lateGetters(path: string, names: readonly string[]): string {
+  const getters = names.map((name) => `get ${name}() { return (file ??= load()).${name}; }`);
+  return `let file;
+    function load() {
+      try {
+        return require('./${path}');
+      } catch (cause) {
+        const error = new Error('cannot load ${path}; if it is missing or damaged, deploy again', { cause });
+        throw Object.assign(error, { name: '${LOAD_FAILURE}' });
+      }
+    }
+    module.exports = { ${getters.join(', ')} };`;
+}
 
 /** For `import()`, esbuild wraps a module and all that it imports in functions, which V8 then parses twice. */
 const staticImports: Plugin = {

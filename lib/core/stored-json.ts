@@ -1,6 +1,7 @@
 /** Checks stored JSON against its type. Unknown fields pass, because a newer build may have written them. */
 
 import { isFields } from '../wire/fields.ts';
+import { rethrowLoadFailure } from './load-failure.ts';
 import type { Fields } from './log/field-table.ts';
 
 type Check = (value: unknown) => boolean;
@@ -35,7 +36,8 @@ export function decodeJson<Type>(stored: unknown, isValid: Shape<Type>): Type | 
   try {
     const value: unknown = JSON.parse(stored);
     return isValid(value) ? value : undefined;
-  } catch {
+  } catch (error) {
+    rethrowLoadFailure(error);
     return undefined;
   }
 }

@@ -2,6 +2,7 @@
 
 import { RE2JS } from 're2js';
 import { asFields } from '../../wire/fields.ts';
+import { rethrowLoadFailure } from '../load-failure.ts';
 import { PATTERN_COST_MAX, patternCost, TOKEN } from './pattern-cost.ts';
 
 /** Matching is linear in the name, times the size of the compiled pattern. */
@@ -53,6 +54,7 @@ export function patternError(pattern: string): string | undefined {
       ? 'is too complex; use smaller repetition counts'
       : undefined;
   } catch (error) {
+    rethrowLoadFailure(error);
     return `${asFields(error)['message']}; use RE2 syntax, which has no backreferences, and no lookaround except ^(?!…) at the start`;
   }
 }

@@ -1,5 +1,6 @@
 /** The days that other schedulers take a cron expression to mean (SPEC SC4). */
 import type { CronPattern } from 'croner';
+import { rethrowLoadFailure } from '../load-failure.ts';
 import { cronPattern, hasDates } from './cron.ts';
 import { MONTH, respelled, valueText, WEEKDAY } from './cron-fields.ts';
 
@@ -95,7 +96,8 @@ function yearDifference(fields: readonly string[]): string | undefined {
 function weekdaysAfter(start: string, weekday: string): string | undefined {
   try {
     return weekdayNames(cronPattern(respelled(`${start} ${weekday}`)));
-  } catch {
+  } catch (error) {
+    rethrowLoadFailure(error);
     return undefined;
   }
 }
@@ -106,7 +108,8 @@ export function quartzWeekdays(weekday: string): string | undefined {
   if (!/(?<![#/\d])\d/.test(weekday)) return weekday;
   try {
     return weekdayNames(cronPattern(`0 0 * * ${weekday}`, { alternativeWeekdays: true }));
-  } catch {
+  } catch (error) {
+    rethrowLoadFailure(error);
     return undefined;
   }
 }

@@ -1,5 +1,6 @@
 /** Accepts a cron expression, or says how to write it (SPEC SC1). */
 import { asFields } from '../../wire/fields.ts';
+import { rethrowLoadFailure } from '../load-failure.ts';
 import { parseDuration } from '../log/duration.ts';
 import { invalidSetting } from '../log/field-table.ts';
 import { quote } from '../quote.ts';
@@ -32,6 +33,7 @@ function problemOf(text: string): string | undefined {
   try {
     if (!hasDates(stored)) return 'no date matches it';
   } catch (error) {
+    rethrowLoadFailure(error);
     return isNickname ? `the short forms are ${NICKNAMES}` : fieldProblem(fields, error);
   }
   if (stored.length <= CRON_CHARS_MAX) return undefined;

@@ -26,7 +26,13 @@ export async function matcherOf(clock: Clock, policies: readonly Policy[]): Prom
   const key = JSON.stringify(policies);
   const matcher = matchers.get(key) ?? paced(clock, compilePolicies(policies));
   matchers.set(key, matcher);
-  return await matcher;
+  try {
+    return await matcher;
+  } catch (error) {
+    // The library for patterns may load next time.
+    matchers.delete(key);
+    throw error;
+  }
 }
 
 export async function createWithPolicy(
