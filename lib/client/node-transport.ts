@@ -153,7 +153,8 @@ function start(load: LoadModule, exchange: Exchange): void {
   pools[protocol] ??= new Pool(module);
   const pool = pools[protocol];
   pool.discardStale();
-  const body = exchange.body instanceof Uint8Array ? exchange.body : undefined;
+  // `instanceof` would fail for the bytes of another realm, as under jsdom.
+  const body = (exchange.body ?? undefined) as Uint8Array | undefined;
   const headers = {
     accept: '*/*',
     // Firewalls refuse a request without one.

@@ -6,6 +6,7 @@ import http, { createServer } from 'node:http';
 import { execPath } from 'node:process';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
+import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { signedFetch as sdkSignedFetch } from '../../lib/client/aws.ts';
 import { connect } from '../../lib/client/connect.ts';
@@ -231,6 +232,15 @@ test('LR24: after one dead connection, the retry opens a new one', async () => {
     { idempotencyKey: 'k' },
   );
   expect(sockets).toHaveLength(4);
+});
+
+test('LR24: sends the body where Uint8Array is of another realm, as under jsdom', async () => {
+  const { url, requests } = await serve();
+  const body = runInNewContext('Uint8Array.of(1, 2, 3)');
+
+  await nodeTransport()(url, { method: 'PUT', body });
+
+  expect([...requests[0].body]).toEqual([1, 2, 3]);
 });
 
 test('LR24: a redirect is an error, and passes on no credentials', async () => {
