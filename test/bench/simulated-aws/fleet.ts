@@ -66,7 +66,7 @@ export function createFleet(seed: number, { callMs = CALL_MS } = {}) {
   function open(options) {
     const meter = createPrometheusMeter();
     const guard = new ReplacementGuard(
-      { ...options, name: 'fleet' },
+      { ...options, name: 'fleet', bucket: 'fleet', layoutItem: async () => undefined },
       options.telemetry ?? telemetry,
     );
     const dependencies = { clock, random, telemetry, meter, ...options, objects: guard.objects };

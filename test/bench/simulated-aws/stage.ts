@@ -100,6 +100,7 @@ export function createStage(
       invokeRunner,
       pushInvocations,
       autoExpress,
+      memoryMb: stores.memoryMb,
       throttledMs: stores.throttledMs,
       pushCaller: push,
       ...guardStores(stores, admit),
