@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { UPTIME_KEY } from '../../../lib/aws/maintenance/uptime-item.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
@@ -11,8 +12,12 @@ const NEVER = new AbortController().signal;
 const NOTHING = { done: 0, failed: 0, overdueMs: 0, trimmed: [] };
 
 const run = (store: MemoryAws) => store.maintenance.run(NEVER);
+/** Without the table's own items. */
 const keys = ({ table }: MemoryAws) =>
-  table.items().map(({ k, s }) => [k, s].map((key) => (key && 'S' in key ? key.S : '')).join(' '));
+  table
+    .items()
+    .filter(({ k }) => k.S !== UPTIME_KEY.k)
+    .map(({ k, s }) => [k, s].map((key) => (key && 'S' in key ? key.S : '')).join(' '));
 /** Excludes task items. */
 const ofStream = (store: MemoryAws) =>
   keys(store).filter((key) => key.includes(STREAM_ID) && !key.startsWith('D'));

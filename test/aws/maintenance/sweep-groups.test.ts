@@ -1,6 +1,8 @@
 /** Cleaning up after deleted groups and unfinished seeks (PROTOCOL R10, R15). */
+
 import { describe, expect, test } from 'vitest';
 import { rowItemKey } from '../../../lib/aws/groups/row-item.ts';
+import { UPTIME_KEY } from '../../../lib/aws/maintenance/uptime-item.ts';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { rowChanges } from '../../../lib/core/groups/group-change.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -26,7 +28,8 @@ async function openGroups(names: readonly string[]) {
   return { store, steps, keys };
 }
 
-const leftOf = (store: MemoryAws) => ['H', 'U', 'N', 'X', 'L'].flatMap((k) => keysOf(store, k));
+const leftOf = (store: MemoryAws) =>
+  ['H', 'U', 'N', 'X', 'L'].flatMap((k) => keysOf(store, k)).filter((s) => s !== UPTIME_KEY.s);
 
 async function maintainFor(store: MemoryAws, days: number) {
   for (let day = 0; day < days; day++) {
