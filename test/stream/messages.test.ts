@@ -112,7 +112,7 @@ test('RS5 RS6: a message reads as JSON, headers and key over HTTP and AMQP 0-9-1
     type: 'placed',
     amqp: {
       delivery_mode: 2,
-      types: { '/count': 'I', '/ratio': 'd', '/raw': 'x', '/at': 'T' },
+      types: { '/count': 'I', '/big': 'l', '/ratio': 'd', '/raw': 'x', '/at': 'T' },
       base64: { sections: expect.any(String) },
     },
   });
@@ -203,6 +203,25 @@ test('RS5: a republish returns the original bytes, unless it was edited', async 
       data('a'),
     ),
   ]);
+});
+
+test('RS7: an edit keeps the types of integers, and an added one becomes an int', async ({
+  api,
+  client,
+}) => {
+  const longs = { long: hex('81 0000000000000001'), ulong: hex('80 0000000000000002') };
+  const sent = [longs, { ...longs, int: hex('71 00000003') }];
+  await client.publish(sent.map((fields) => message(application(fields), data('a'))));
+  const edited = (await read(api)).map(({ base64, headers, properties: kept }) => ({
+    base64,
+    headers: { ...headers, added: 4 },
+    properties: kept,
+  }));
+  await post(api, edited);
+  await client.subscribe(0, 's', { from: 2 });
+  expect(await client.take(2)).toEqual(
+    sent.map((fields) => message(application({ ...fields, added: hex('71 00000004') }), data('a'))),
+  );
 });
 
 test('RS7: a message from HTTP gets AMQP 1.0 sections, with exact integers', async ({

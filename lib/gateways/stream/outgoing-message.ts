@@ -3,12 +3,12 @@ import { type AmqpProperties, hintPointer } from '../../core/log/properties.ts';
 import { parsePart } from '../../services/shared/record-headers.ts';
 import { scanFields } from '../../wire/json-text.ts';
 import type { WireRecord } from '../../wire/record.ts';
-
 import { asBuffer, type Writer } from '../shared/writer.ts';
 import {
   type Scalar,
   SECTION,
   TYPE,
+  ULONG_HINT,
   WIDE,
   writeScalar,
   writeSection,
@@ -27,6 +27,8 @@ import { writeOriginal } from './original-bytes.ts';
 const TTL_MAX = 2 ** 32 - 1;
 /** AMQP 0-9-1 clients choose these types by size, and the JavaScript stream client cannot read them. */
 const SMALL_INTEGERS = new Set<string | undefined>(['b', 's', 'u']);
+/** `varve copy` adds an offset and a time. The JavaScript stream client reads a `ulong`, but no `long`. */
+const COPY_PREFIX = 'x-copy-';
 
 interface Properties {
   readonly message_id?: string;
@@ -78,22 +80,33 @@ function writeMetadata(target: Writer, record: WireRecord, stored: Properties): 
   );
 }
 
+function isFromStreamClient(amqp: AmqpProperties): boolean {
+  return amqp.base64?.['sections'] !== undefined;
+}
+
+function hintOf(name: string, amqp: AmqpProperties | undefined): string | undefined {
+  if (name.startsWith(COPY_PREFIX)) return ULONG_HINT;
+  if (amqp?.types === undefined) return undefined;
+  const hint = amqp.types[hintPointer('', name)];
+  if (isFromStreamClient(amqp)) return hint;
+  // AMQP 0-9-1 has no hint for its 64-bit integers.
+  return SMALL_INTEGERS.has(hint) ? 'I' : (hint ?? 'l');
+}
+
 /** Omits arrays and objects. */
-function scalarHeaders(source: Buffer, types: AmqpProperties['types']): Map<string, Item> {
+function scalarHeaders(source: Buffer, amqp: AmqpProperties | undefined): Map<string, Item> {
   const headers = new Map<string, Item>();
   for (const { name, value } of scanFields(source, 0)) {
     const json = source.toString('utf8', value.start, value.end);
-    // AMQP 0-9-1 has no hint for its 64-bit integers.
-    const hint = types && (types[hintPointer('', name)] ?? 'l');
     if (json.startsWith('{') || json.startsWith('[')) headers.delete(name);
-    else headers.set(name, { json, hint: SMALL_INTEGERS.has(hint) ? 'I' : hint });
+    else headers.set(name, { json, hint: hintOf(name, amqp) });
   }
   return headers;
 }
 
 function headersOf(record: WireRecord, { type, amqp }: Properties): Map<string, Item> {
   const headers = record.headers
-    ? scalarHeaders(asBuffer(record.headers), amqp?.types)
+    ? scalarHeaders(asBuffer(record.headers), amqp)
     : new Map<string, Item>();
   if (type !== undefined && type !== SECTIONS_TYPE) headers.set(TYPE_ANNOTATION, text(type));
   if (record.key) headers.set(KEY_HEADER, text(asBuffer(record.key).toString()));
@@ -106,7 +119,7 @@ function headersOf(record: WireRecord, { type, amqp }: Properties): Map<string, 
 
 function propertiesOf({ contentType }: WireRecord, stored: Properties): Item[] {
   const { user_id: user, reply_to: replyTo, timestamp, amqp } = stored;
-  const namesQueue = replyTo !== undefined && amqp && !amqp.base64?.['sections'];
+  const namesQueue = replyTo !== undefined && amqp && !isFromStreamClient(amqp);
   const items: Item[] = [];
   items[PROPERTY_AT.message_id] = text(stored.message_id);
   items[PROPERTY_AT.user_id] =

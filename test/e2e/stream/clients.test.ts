@@ -82,6 +82,29 @@ test('RS5 RS7 RS13 RS15: the JavaScript client shares streams and super streams 
   expect(server.errors()).toBe('');
 });
 
+test('RS7: the JavaScript client reads a copy', async () => {
+  const { port, server } = await start();
+  const client = await connectStream(port, { addressResolver: { enabled: true } });
+  onTestFinished(() => client.close());
+  await client.createStream({ stream: 's' });
+  const publisher = await client.declarePublisher({ stream: 's' });
+  await publisher.send(Buffer.from('a'), { applicationProperties: { count: 2 } });
+  await publisher.flush();
+  await until(async () => expect(await readAll(server, 's')).toHaveLength(1));
+  const copy = ['copy', 's', 'copy', '--create', '--url', server.url];
+  await run(process.execPath, [here('../../../bin/varve.js'), ...copy]);
+  const [{ timestamp }] = await readAll(server, 's');
+  const received = [];
+  await client.declareConsumer({ stream: 'copy', offset: Offset.first() }, (one) =>
+    received.push(one),
+  );
+  await until(() => expect(received).toHaveLength(1));
+  expect(received[0]).toMatchObject({
+    applicationProperties: { count: 2 },
+    messageAnnotations: { 'x-copy-offset': 0n, 'x-copy-timestamp': BigInt(timestamp) },
+  });
+});
+
 test('RS1 RS2: varve/server serves TLS and users, and advertises the name that the client asked for', async () => {
   const [cert, key, users] = ['cert.pem', 'key.pem', 'users.json'].map(temporaryPath);
   const request =

@@ -97,7 +97,10 @@ export function textAt(source: Buffer, at: number | undefined): string | undefin
   return !text.includes('\ufffd') || isUtf8(source.subarray(start, end)) ? text : undefined;
 }
 
-/** A header's value. `hint` is its AMQP 0-9-1 field type, unless that is the default for the JSON (SPEC AM8). */
+/** AMQP 0-9-1 has no such type, and ignores a hint that it does not know. */
+export const ULONG_HINT = 'Q';
+
+/** A header's value. `hint` is its AMQP 0-9-1 field type, unless the JSON implies the type (SPEC AM8). */
 export interface Scalar {
   readonly json: string;
   readonly hint?: string | undefined;
@@ -107,12 +110,12 @@ interface Integer {
   readonly code: number;
   readonly size: number;
   readonly isSigned: boolean;
-  readonly hint?: string;
+  readonly hint: string;
 }
 
 const INT: Integer = { code: 0x71, size: 4, isSigned: true, hint: 'I' };
-const LONG: Integer = { code: 0x81, size: 8, isSigned: true };
-const ULONG: Integer = { code: TYPE.ulong, size: 8, isSigned: false };
+const LONG: Integer = { code: 0x81, size: 8, isSigned: true, hint: 'l' };
+const ULONG: Integer = { code: TYPE.ulong, size: 8, isSigned: false, hint: ULONG_HINT };
 /** The full form of each type comes before its short ones. */
 const INTEGERS: readonly Integer[] = [
   { code: 0x50, size: 1, isSigned: false, hint: 'B' },
@@ -125,10 +128,10 @@ const INTEGERS: readonly Integer[] = [
   INT,
   { code: 0x54, size: 1, isSigned: true, hint: 'I' },
   LONG,
-  { code: 0x55, size: 1, isSigned: true },
+  { code: 0x55, size: 1, isSigned: true, hint: 'l' },
   ULONG,
-  { code: TYPE.smallUlong, size: 1, isSigned: false },
-  { code: 0x44, size: 0, isSigned: false },
+  { code: TYPE.smallUlong, size: 1, isSigned: false, hint: ULONG_HINT },
+  { code: 0x44, size: 0, isSigned: false, hint: ULONG_HINT },
 ];
 const INTEGER_BY_CODE = new Map(INTEGERS.map((integer) => [integer.code, integer]));
 const BOOLEAN = 0x56;
