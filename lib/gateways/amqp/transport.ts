@@ -1,6 +1,7 @@
 /** The socket of one connection: framing, write batching, heartbeats and backpressure (SPEC AM1, AM16). */
 import type { Socket } from 'node:net';
 import type { Clock } from '../../ports/clock.ts';
+import { SocketWatch } from '../shared/socket-watch.ts';
 import type { Turn, UploadTurns } from '../shared/upload-turns.ts';
 import { NO_BYTES } from '../shared/writer.ts';
 import { AmqpError } from './codec/amqp-error.ts';
@@ -23,13 +24,7 @@ const INCOMPLETE_BYTES_MAX = 16 * MIB;
 const LARGE_INCOMPLETE_BYTES_MAX = 68 * MIB;
 /** While others wait for a turn, an upload must send at least 1 MiB in this time. */
 const UPLOAD_CHECK_MS = 20_000;
-/** Deliveries pause at this much unsent output. */
-const DELIVERY_BYTES_MAX = MIB;
-/** Reading pauses much later, because a blocking client may publish without reading its deliveries. */
-const OUTPUT_BYTES_MAX = 8 * MIB;
 const WRITE_BYTES = 64 * 1024;
-/** How long a peer has to complete a close. */
-const LINGER_MS = 1_000;
 
 export interface TransportEvents {
   start(): void;
@@ -43,8 +38,7 @@ interface Shared {
   readonly uploads: UploadTurns;
 }
 
-export class Transport {
-  readonly closed: Promise<void>;
+export class Transport extends SocketWatch {
   readonly #socket: Socket;
   readonly #clock: Clock;
   readonly #events: TransportEvents;
@@ -57,41 +51,22 @@ export class Transport {
   #isUnreadable = false;
   #backlog = 0;
   #incomplete = 0;
-  #silentTicks = 0;
-  #cancelTimer = () => {};
-  #drained: PromiseWithResolvers<void> | undefined;
 
   constructor(socket: Socket, { clock, uploads }: Shared, events: TransportEvents) {
+    super(socket, clock);
     this.#uploads = uploads;
     this.#socket = socket;
     this.#clock = clock;
     this.#events = events;
     socket.on('data', (chunk: Buffer) => this.#read(chunk));
-    socket.on('error', () => socket.destroy());
     socket.on('drain', () => this.#onDrain());
-    this.closed = new Promise((resolve) => {
-      socket.once('close', () => {
-        this.#cancelTimer();
-        this.#drained?.resolve();
-        for (const turn of this.#turns.keys()) this.#endTurn(turn);
-        resolve();
-      });
+    socket.once('close', () => {
+      for (const turn of this.#turns.keys()) this.#endTurn(turn);
     });
   }
 
   get isOpen(): boolean {
     return this.#socket.writable;
-  }
-
-  get canDeliver(): boolean {
-    return this.#socket.writable && this.#socket.writableLength < DELIVERY_BYTES_MAX;
-  }
-
-  /** Resolves when the socket has capacity or is closed. */
-  async drained(): Promise<void> {
-    if (this.canDeliver || !this.#socket.writable) return;
-    this.#drained ??= Promise.withResolvers();
-    await this.#drained.promise;
   }
 
   send(channel: number, method: OutgoingMethod, content?: Content): void {
@@ -163,19 +138,7 @@ export class Transport {
 
   tune(frameMax: number, heartbeatSeconds: number): void {
     this.#output.frameMax = frameMax;
-    if (heartbeatSeconds > 0) this.#tickEvery(heartbeatSeconds * 500);
-  }
-
-  /** Drops a peer that does not read, because commands waiting for its socket would block the close. */
-  abandonIfStalled(): void {
-    this.#setTimer(LINGER_MS, () =>
-      this.canDeliver ? this.abandonIfStalled() : this.#socket.destroy(),
-    );
-  }
-
-  /** Destroys the socket unless the peer closes it soon. */
-  linger(): void {
-    this.#setTimer(LINGER_MS, () => this.#socket.destroy());
+    if (heartbeatSeconds > 0) this.setHeartbeat(heartbeatSeconds);
   }
 
   end(): void {
@@ -185,25 +148,14 @@ export class Transport {
     this.linger();
   }
 
-  #setTimer(ms: number, ring: () => void): void {
-    this.#cancelTimer();
-    if (!this.#socket.destroyed) this.#cancelTimer = this.#clock.alarm(ms, ring);
-  }
-
-  /** A tick is half a heartbeat period. Silence does not count while a slow store pauses reading. */
-  #tickEvery(ms: number): void {
-    this.#setTimer(ms, () => {
-      if (this.#socket.isPaused() && this.canDeliver) this.#silentTicks = 0;
-      if (++this.#silentTicks > 4) this.#socket.destroy();
-      this.#output.frame(FRAME.heartbeat, 0, () => {});
-      this.#flush();
-      this.#tickEvery(ms);
-    });
+  protected sendHeartbeat(): void {
+    this.#output.frame(FRAME.heartbeat, 0, () => {});
+    this.#flush();
   }
 
   #read(chunk: Buffer): void {
     if (this.#isUnreadable) return;
-    this.#silentTicks = 0;
+    this.noteInput();
     try {
       this.#input.read(this.#skipHeader(chunk), this.#events.frame);
     } catch (error) {
@@ -234,14 +186,12 @@ export class Transport {
   }
 
   #onDrain(): void {
-    this.#drained?.resolve();
-    this.#drained = undefined;
     this.#regulate();
     this.#events.drain();
   }
 
   #regulate(): void {
-    if (this.#isInputHeld || this.#socket.writableLength >= OUTPUT_BYTES_MAX) this.#socket.pause();
+    if (this.#isInputHeld || this.isOutputFull) this.#socket.pause();
     else if (this.#socket.isPaused()) this.#socket.resume();
   }
 }

@@ -1,0 +1,97 @@
+/** Watches the socket of an AMQP or stream connection: its unsent output, its peer's silence and its close (SPEC AM16, RS3, RS4). */
+import type { Socket } from 'node:net';
+import type { Clock } from '../../ports/clock.ts';
+
+const MIB = 1024 * 1024;
+/** Deliveries wait at this much unsent output. */
+const DELIVERY_BYTES_MAX = MIB;
+/** Reading pauses much later, because a blocking client may publish without reading its deliveries. */
+const OUTPUT_BYTES_MAX = 8 * MIB;
+/** How long a peer has to complete a close. */
+const LINGER_MS = 1_000;
+
+/** Has one timer, so a close ends the heartbeats. */
+export abstract class SocketWatch {
+  readonly closed: Promise<void>;
+  readonly #socket: Socket;
+  readonly #clock: Clock;
+  #silentTicks = 0;
+  #cancelTimer = () => {};
+  #drained: PromiseWithResolvers<void> | undefined;
+
+  constructor(socket: Socket, clock: Clock) {
+    this.#socket = socket;
+    this.#clock = clock;
+    socket.on('error', () => socket.destroy());
+    socket.on('drain', () => this.endWaits());
+    this.closed = new Promise((resolve) => {
+      socket.once('close', () => {
+        this.#cancelTimer();
+        this.endWaits();
+        resolve();
+      });
+    });
+  }
+
+  get canDeliver(): boolean {
+    return this.#socket.writable && this.#socket.writableLength < DELIVERY_BYTES_MAX;
+  }
+
+  protected get isOutputFull(): boolean {
+    return this.#socket.writableLength >= OUTPUT_BYTES_MAX;
+  }
+
+  get isCongested(): boolean {
+    return this.#socket.writable && !this.canDeliver;
+  }
+
+  /** Resolves when the socket has capacity or is closed. */
+  async drained(): Promise<void> {
+    if (!this.isCongested) return;
+    this.#drained ??= Promise.withResolvers();
+    await this.#drained.promise;
+  }
+
+  protected endWaits(): void {
+    this.#drained?.resolve();
+    this.#drained = undefined;
+  }
+
+  protected noteInput(): void {
+    this.#silentTicks = 0;
+  }
+
+  /**
+   * Sends a heartbeat twice per period, and drops a peer that is silent for two periods. Silence does not count while a slow
+   * store pauses reading. Zero turns heartbeats off.
+   */
+  setHeartbeat(seconds: number): void {
+    if (seconds === 0) this.#cancelTimer();
+    else
+      this.#setTimer(seconds * 500, () => {
+        if (this.#socket.isPaused() && this.canDeliver) this.#silentTicks = 0;
+        if (++this.#silentTicks > 4) this.#socket.destroy();
+        this.sendHeartbeat();
+        this.setHeartbeat(seconds);
+      });
+  }
+
+  protected abstract sendHeartbeat(): void;
+
+  /** Drops a peer that does not read, because commands waiting for its socket would block the close. */
+  abandonIfStalled(): void {
+    this.#setTimer(LINGER_MS, () =>
+      this.canDeliver ? this.abandonIfStalled() : this.#socket.destroy(),
+    );
+  }
+
+  /** Destroys the socket unless the peer closes it soon. */
+  linger(): void {
+    this.#setTimer(LINGER_MS, () => this.#socket.destroy());
+  }
+
+  #setTimer(ms: number, ring: () => void): void {
+    this.#cancelTimer();
+    if (!this.#socket.destroyed) this.#cancelTimer = this.#clock.alarm(ms, ring);
+  }
+}
