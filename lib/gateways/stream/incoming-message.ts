@@ -1,7 +1,7 @@
 /** Maps a published message to a record whose body, headers, key and properties every protocol can read (SPEC RS5, RS6). */
 import { isUtf8 } from 'node:buffer';
 import { HEADERS_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
-import { checkContentType, checkSizes, isPlainHeader } from '../../core/log/message.ts';
+import { checkContentType, isPlainHeader } from '../../core/log/message.ts';
 import { hintPointer } from '../../core/log/properties.ts';
 import { recordBytes, type WireRecord } from '../../wire/record.ts';
 import {
@@ -20,7 +20,6 @@ import {
   typeAt,
   WIDE,
 } from './codec/amqp-values.ts';
-import { StreamError } from './codec/protocol.ts';
 import { propertiesWithOriginal, type Surroundings } from './original-bytes.ts';
 
 export const BINARY_TYPE = 'application/octet-stream';
@@ -60,7 +59,6 @@ interface Layout extends Surroundings {
 
 type Mutable<Type> = { -readonly [Field in keyof Type]: Type[Field] };
 
-/** Throws if the message is too large. */
 export function toRecord(message: Buffer, filterValue: string): WireRecord {
   const bodyStart = filterValue === '' ? loneDataStart(message) : undefined;
   let record: WireRecord | undefined;
@@ -71,10 +69,7 @@ export function toRecord(message: Buffer, filterValue: string): WireRecord {
   if (record && recordBytes(record) <= MESSAGE_BYTES_MAX) return record;
   // Readable fields repeat the metadata, so a message may fit only without them.
   const whole = { message, bodyStart: 0, bodyEnd: message.length, values: [] };
-  record = withMetadata({ ...whole, body: 'binary' }, filterValue);
-  const error = checkSizes({ messageBytes: recordBytes(record), headersBytes: 0 });
-  if (error) throw new StreamError('preconditionFailed', error.reason);
-  return record;
+  return withMetadata({ ...whole, body: 'binary' }, filterValue);
 }
 
 /** Where the body starts, if the message is one data section in its shortest encoding. */

@@ -10,11 +10,10 @@ import {
   type StreamName,
 } from '../../core/log/ids.ts';
 import { MESSAGES_PER_REQUEST_MAX, REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
-import { isJsonType } from '../../core/log/message.ts';
 import { quote } from '../../core/quote.ts';
+import { BatchBuilder } from '../../services/publish/batch-builder.ts';
 import { publishMessages } from '../../services/publish/publish-messages.ts';
 import { LogError } from '../../services/shared/log-error.ts';
-import { encodeBatch } from '../../services/shared/record-headers.ts';
 import { loadStream } from '../../services/streams/load-stream.ts';
 import { recordBytes, type WireRecord } from '../../wire/record.ts';
 import { type Entry, messagesOf, type PublishingId, readEntry } from './codec/entries.ts';
@@ -28,7 +27,12 @@ const MESSAGE_BYTES = 128;
 /** The high half of 2^53 - 1. */
 const ID_HIGH_MAX = 2 ** 21 - 1;
 /** One entry can cause these rejections. */
-const ENTRY_ERRORS: readonly string[] = ['invalid_request', 'too_many_messages'];
+const ENTRY_ERRORS: readonly string[] = [
+  'invalid_request',
+  'message_too_large',
+  'too_many_messages',
+];
+const UNPARSED = { isJson: false };
 
 interface Target {
   readonly id: number;
@@ -207,18 +211,20 @@ class Publisher {
   async #store(entries: readonly Unpacked[]): Promise<void> {
     const { components, transport } = this.#context;
     const { id, stream, streamId: ifStreamId, name } = this.target;
-    const records: WireRecord[] = [];
+    const builder = new BatchBuilder();
+    let isEmpty = true;
     const ids: number[] = [];
     for (const entry of entries) {
       const publishingId = entry.idHigh * 2 ** 32 + entry.idLow;
       if (name !== undefined && publishingId <= (ids.at(-1) ?? -1)) continue;
       for (const record of entry.records) {
-        records.push(record);
+        builder.addRecord(record, 'entry', UNPARSED);
+        isEmpty = false;
         if (name !== undefined) ids.push(publishingId);
       }
     }
-    if (records.length > 0) {
-      const batch = encodeBatch(records, !hasJson(records));
+    if (!isEmpty) {
+      const { batch } = builder.finish();
       const publisher = name === undefined ? undefined : { name, ids };
       await publishMessages(components, { stream, ifStreamId, batch, publisher, create: false });
     }
@@ -253,14 +259,6 @@ function recordsOf(
     );
   });
   return { records, bytes };
-}
-
-/** Consecutive messages usually have the same type. */
-function hasJson(records: readonly WireRecord[]): boolean {
-  return records.some(
-    ({ contentType }, index) =>
-      contentType !== records[index - 1]?.contentType && isJsonType(contentType),
-  );
 }
 
 function backlogOf(entries: readonly Entry[]): number {

@@ -48,6 +48,11 @@ export interface MessageInput {
   readonly delay?: { readonly requested: RequestedDelay; readonly field: string };
 }
 
+type RecordOptions = Pick<
+  MessageInput,
+  'isJson' | 'publishingId' | 'idempotencyKey' | 'amqp' | 'delay'
+>;
+
 export interface BuiltBatch {
   readonly batch: Batch;
   /** Publishing ids by message index. Empty if no message has one. */
@@ -88,16 +93,19 @@ export class BatchBuilder {
 
   /** `path` identifies the message in errors, such as `messages[3]` or `line 4`. */
   add(input: MessageInput, path: string): void {
-    if (this.#records.length >= MESSAGES_PER_REQUEST_MAX) throw tooManyMessages();
+    this.addRecord(buildRecord(input, path, this.#properties), path, input);
+  }
 
-    const record = buildRecord(input, path, this.#properties);
+  /** For a record whose headers and properties the caller derived from typed values, and so need no validation. */
+  addRecord(record: WireRecord, path: string, input: RecordOptions): void {
+    if (this.#records.length >= MESSAGES_PER_REQUEST_MAX) throw tooManyMessages();
     const bytes = recordBytes(record);
     const headersBytes = record.headers?.length ?? 0;
     const error =
-      checkContentType(input.contentType) ??
+      checkContentType(record.contentType) ??
       (input.amqp
         ? checkAmqpSizes(
-            { messageBytes: bytes, bodyBytes: input.body.length },
+            { messageBytes: bytes, bodyBytes: record.body.length },
             input.amqp.bodyBytesMax,
           )
         : checkSizes({ messageBytes: bytes, headersBytes }));
@@ -119,7 +127,7 @@ export class BatchBuilder {
     this.#ids.push(input.publishingId);
     this.#hasIds ||= input.publishingId !== undefined;
     this.#bytes += bytes;
-    this.#jsonChecked &&= input.isJson || !isJsonType(input.contentType);
+    this.#jsonChecked &&= input.isJson || !isJsonType(record.contentType);
   }
 
   finish(): BuiltBatch {
