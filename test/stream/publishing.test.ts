@@ -189,7 +189,7 @@ describe('RS9: the decoders of Snappy and LZ4', () => {
     ['a block shorter than it declares', () => snappy('05 00 61')],
     ['a copy from before the start', () => snappy('05 00 61 01 02')],
     ['a copy from no distance', () => lz4('10 61 0000 00')],
-    ['a copy beyond the declared size', () => lz4('1f 61 0100 ffff00 00')],
+    ['a copy beyond the declared size', () => lz4('1f 61 0100 ffff00')],
   ])('refuse %s', (_, decode) => {
     expect(decode).toThrow(RangeError);
   });
