@@ -66,6 +66,8 @@ describe('retention', () => {
   test('T8: respects a settings change that reactivates a group', async () => {
     const { store, steps } = await openWithGroup();
     const key = await steps.create('g', { settings: groupSettings({ inactive_after: '1s' }) });
+    // Time before the first record is downtime.
+    await store.uptime.record();
     await store.clock.advance(MINUTE_MS);
     const saved = { settings: groupSettings(), expected: 1 };
     await retainAfter(store, async () => {
