@@ -36,11 +36,15 @@ export interface RequestOptions {
 
 const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
 const FORBIDDEN_METHOD = /^(?:CONNECT|TRACE|TRACK)$/i;
+/** As in a `Request`, which leaves out PATCH. */
+const CASELESS_METHOD = /^(?:DELETE|GET|HEAD|OPTIONS|POST|PUT)$/i;
 const OUTER_WHITESPACE = /^[\t\n\r ]+|(?<![\t\n\r ])[\t\n\r ]+$/g;
 
 /** Throws TypeError for an invalid request, such as one with a forbidden method. */
 export function requestOf(event: HttpEvent, { requestId, signal }: RequestOptions): EventRequest {
-  const { method } = event.requestContext.http;
+  const method = event.requestContext.http.method.replace(CASELESS_METHOD, (name) =>
+    name.toUpperCase(),
+  );
   if (!TOKEN.test(method) || FORBIDDEN_METHOD.test(method))
     throw new TypeError('the method is invalid');
   const target = escapePath(event.rawPath);

@@ -139,6 +139,15 @@ test('a header has a lower-case name and no outer whitespace', () => {
   expect(headers.get('x-note')).toBe('a  b');
 });
 
+test.each(['get', 'Post', 'delete', 'patch'])(
+  'the method %s is spelled as in a Request',
+  (method) => {
+    expect(requestFrom({}, method).request.method).toBe(
+      new Request('http://a/', { method }).method,
+    );
+  },
+);
+
 test('an unsupported method throws', () => {
   expect(() => requestFrom({}, 'TRACE')).toThrow(TypeError);
 });
