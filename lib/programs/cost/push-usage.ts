@@ -1,5 +1,6 @@
 /** What the push runners of a workload use in a month. Publishes are assumed to arrive at random times. */
 import { INVOCATIONS_DEFAULT, splitInvocations } from '../../core/push/invocations.ts';
+import { CPU_MS, elapsedMs } from './function-cpu.ts';
 import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';
 import { INVOKE_LATENCY, meanMs, STORE_LATENCY } from './store-latency.ts';
 import { copiesOf, publishRate, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
@@ -14,6 +15,8 @@ export interface PushUsage {
   readonly apiSeconds: number;
 }
 
+/** As in infra/stages.yml. */
+export const PUSH_MEMORY_MB = 512;
 /** A target's default. */
 const CONCURRENCY = 10;
 /** As in lib/services/push/push-runner.ts and functions/push.ts. */
@@ -21,6 +24,18 @@ const QUIET_SECONDS = 0.25;
 const POLLS_PER_SECOND = { idle: 10, busy: 1_000 / 70 };
 const BUSY_SECONDS = 0.5;
 const CLAIMING_SECONDS = 9 * 60;
+/** A publish's GET, and its share of the claims and polls. The fleet model counts them. */
+const REQUESTS_PER_PUBLISH = 1.3;
+
+/** The time that a runner computes for each request that it sends. */
+function requestMs({ pushMemoryMb = PUSH_MEMORY_MB }: Workload): number {
+  return elapsedMs(CPU_MS.storeCall, pushMemoryMb);
+}
+
+/** The publishes a second that one runner can read from S3. */
+export function runnerCeiling(workload: Workload): number {
+  return 1_000 / (REQUESTS_PER_PUBLISH * requestMs(workload));
+}
 
 export function pushUsage(workload: Workload): PushUsage {
   const { push, streams, batch } = workload;
@@ -30,7 +45,9 @@ export function pushUsage(workload: Workload): PushUsage {
   }
   const { messages, publishes } = volumeOf(workload);
   const writeMs = meanMs(STORE_LATENCY.dynamodbWrite);
-  const callSeconds = (push.handlerMs + 2 * (writeMs + meanMs(STORE_LATENCY.dynamodbRead))) / 1_000;
+  const tableMs = 2 * (writeMs + meanMs(STORE_LATENCY.dynamodbRead));
+  // Four requests to the table, and the call itself.
+  const callSeconds = (push.handlerMs + tableMs + 5 * requestMs(workload)) / 1_000;
   const callsPerPublish = Math.ceil(batch / push.batchSize);
   // While every call is open, later publishes share a batch.
   const callsMax = (streams * SECONDS_PER_MONTH * CONCURRENCY) / callSeconds;
@@ -45,7 +62,8 @@ export function pushUsage(workload: Workload): PushUsage {
   );
 
   const busySeconds =
-    meanMs(STORE_LATENCY.s3Get) / 1_000 + Math.ceil(callsPerPublish / CONCURRENCY) * callSeconds;
+    (meanMs(STORE_LATENCY.s3Get) + requestMs(workload)) / 1_000 +
+    Math.ceil(callsPerPublish / CONCURRENCY) * callSeconds;
   const isSaturated = calls >= callsMax;
   const asleep = isSaturated ? 0 : Math.exp(-publishesPerSecond * (busySeconds + QUIET_SECONDS));
   const wakeUps = publishes * asleep;
@@ -68,10 +86,12 @@ export function pushUsage(workload: Workload): PushUsage {
     [pushCall, calls * targets - runs],
     [pushTenSeconds, (runnerSeconds - runs * QUIET_SECONDS) / 10],
   ]);
+  const wakeUpMs =
+    2 * writeMs + INVOKE_LATENCY.callMs + elapsedMs(3 * CPU_MS.storeCall, workload.memoryMb);
   return {
     units,
     runs: runs * (1 - shared * (1 - vacant)),
     runnerSeconds: runnerSeconds * (1 - shared) + slotSeconds,
-    apiSeconds: (wakeUps * (2 * writeMs + INVOKE_LATENCY.callMs)) / 1_000,
+    apiSeconds: (wakeUps * wakeUpMs) / 1_000,
   };
 }

@@ -1,6 +1,7 @@
 /** Explains which services are cheaper for a workload, and the drawbacks that the bill does not show. */
 import type { Bill } from './bill.ts';
 import { formatUsd } from './format-number.ts';
+import { computingMs } from './function-cpu.ts';
 import {
   PUBLISHERS_IN_TAIL_MAX,
   PUBLISHES_PER_SPILL,
@@ -8,6 +9,7 @@ import {
 } from './operation-units.ts';
 import { kinesisOnDemand } from './peer-bills.ts';
 import { INTERNET_GIB } from './prices.ts';
+import { runnerCeiling } from './push-usage.ts';
 import { STORE_LATENCY } from './store-latency.ts';
 import { isExpress, varveBill } from './varve-bill.ts';
 import { publishRate, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
@@ -29,7 +31,7 @@ export function shortcomings(
     ...internetReaders(workload, own),
     ...batching(workload, own),
     ...singleMessages(workload),
-    ...(isExpress(workload) ? [] : [latency()]),
+    ...(isExpress(workload) ? [] : [latency(workload), ...slowRunner(workload)]),
     ...tooFast(workload),
     workload.push
       ? 'The push runner is billed while a target works, unlike an SQS event source mapping. The targets themselves and their retries are not in the bill.'
@@ -93,11 +95,19 @@ export function kinesisBreakEven(workload: Workload): number | undefined {
   return own > theirs && ahead > 0 ? ahead / (own - theirs) : undefined;
 }
 
-function latency(): string {
+function latency({ memoryMb }: Workload): string {
   const { s3Put, dynamodbWrite, s3Get, dynamodbRead } = STORE_LATENCY;
-  const publish = s3Put.medianMs + dynamodbWrite.medianMs;
+  const publish = Math.round(s3Put.medianMs + dynamodbWrite.medianMs + computingMs(2, memoryMb));
   const read = s3Get.medianMs + dynamodbRead.medianMs;
   return `An acknowledgement waits for S3: median ${publish} ms, p99 above ${s3Put.p99Ms} ms; a reader at the tail waits another ${read} ms. Kinesis and SQS take tens of ms.`;
+}
+
+function slowRunner(workload: Workload): readonly string[] {
+  const ceiling = Math.round(runnerCeiling(workload) / 10) * 10;
+  if (!workload.push || publishRate(workload) <= ceiling) return [];
+  return [
+    `Push falls behind above about ${ceiling} publishes per second on one stream, because CPU time limits it; use larger batches, or raise --push-memory up to 1769.`,
+  ];
 }
 
 function tooFast(workload: Workload): readonly string[] {

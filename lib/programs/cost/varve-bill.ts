@@ -29,7 +29,7 @@ import {
   type Units,
 } from './operation-units.ts';
 import { AWS_OPERATING_PRICES, AWS_PRICES } from './prices.ts';
-import { pushUsage } from './push-usage.ts';
+import { PUSH_MEMORY_MB, pushUsage } from './push-usage.ts';
 import { meanMs, STORE_LATENCY } from './store-latency.ts';
 import {
   copiesOf,
@@ -66,7 +66,7 @@ export const STAGE = {
   metrics: 6,
   maintainMemoryMb: 1_769,
   deliverMemoryMb: 512,
-  pushMemoryMb: 512,
+  pushMemoryMb: PUSH_MEMORY_MB,
 } as const;
 /** `deliver` queries the delayed messages, the leases and the push runners, each with the units of `pollDue`. */
 const LOOKUPS_PER_DELIVER_PASS = 3;

@@ -54,6 +54,24 @@ test('Kinesis is cheaper for single messages only above the break-even point', (
   expect(difference(1.1)).toBeGreaterThan(0);
 });
 
+test('the latency of an acknowledgement includes CPU time', () => {
+  // A PUT and a write take 65 ms, and 6.8 ms of CPU time are stretched by the share of a core.
+  expect(report(1, { memoryMb: 1_769 })).toContain('median 72 ms');
+  expect(report(1, { memoryMb: 512 })).toContain('median 88 ms');
+});
+
+test.each([
+  [{ messagesPerSecond: 150 }, false],
+  [{ messagesPerSecond: 300 }, true],
+  [{ messagesPerSecond: 300, streams: 2 }, false],
+  [{ messagesPerSecond: 300, pushMemoryMb: 1_024 }, false],
+  [{ messagesPerSecond: 300, push: undefined }, false],
+])('with %j, the warning that push falls behind is %s', (change, isWarned) => {
+  const text = report(1, { push: { batchSize: 10, handlerMs: 100 }, ...change });
+
+  expect(text.includes('Push falls behind')).toBe(isWarned);
+});
+
 test('warns when the publish rate exceeds the throughput of one DynamoDB item', () => {
   expect(report(1, { messagesPerSecond: 5_000 })).toContain(
     '5,000 publishes per second on one stream exceed DynamoDB',

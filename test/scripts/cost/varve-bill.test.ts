@@ -1,6 +1,7 @@
 /** Varve's bill, checked against explicit calculations. */
 import { expect, test } from 'vitest';
 import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
+import { pushUsage } from '../../../lib/programs/cost/push-usage.ts';
 import { monthlyUnits, STAGE, varveBill } from '../../../lib/programs/cost/varve-bill.ts';
 import { SECONDS_PER_MONTH, volumeOf } from '../../../lib/programs/cost/volume.ts';
 import { FLAG_DEFAULTS, parseWorkload } from '../../../lib/programs/cost/workload.ts';
@@ -208,8 +209,8 @@ test.each([
 });
 
 test.each([
-  // 26,280 messages, each with 7 write units, 11 read units, a GET, an invocation, 0.4 s of runner and 41 ms of the API.
-  [{ messagesPerSecond: 0.01, batch: 1 }, 0.25],
+  // 26,280 messages, each with 7 write units, 11 read units, a GET, an invocation, 0.44 s of runner and 49 ms of the API.
+  [{ messagesPerSecond: 0.01, batch: 1 }, 0.26],
   // Half a GiB all month ($17.52), its polls ($4.91), 262.8 million calls ($394.20) and 26.28 million GETs ($10.51).
   [{ messagesPerSecond: 1_000, batch: 100, push: { batchSize: 10, handlerMs: 10 } }, 427.1],
   // Ten calls of 10 s are always open, so batches grow instead: only 2.6 million calls ($3.93).
@@ -226,6 +227,18 @@ test.each([
     varveBill(workload).usd - varveBill({ ...workload, push: undefined, readers: 0 }).usd;
 
   expect(Math.abs(added - usd)).toBeLessThanOrEqual(usd / 50);
+});
+
+test("a push runner's time includes the CPU time of its calls", () => {
+  const runMs = (pushMemoryMb) => {
+    const push = { batchSize: 10, handlerMs: 100 };
+    const rare = { ...tracked(1), readers: 1, messagesPerSecond: 0.001, push, pushMemoryMb };
+    const { runnerSeconds, runs } = pushUsage(rare);
+    return (1_000 * runnerSeconds) / runs;
+  };
+
+  // Half a core doubles the 1.4 ms of a GET, two reads, two writes and the call.
+  expect(runMs(1_769 / 2) - runMs(1_769)).toBeCloseTo(6 * 1.4, 1);
 });
 
 test('the bill follows auto_express, provisioned capacity and the memory of push', () => {
