@@ -1,4 +1,5 @@
 /** The latency and price of single events on one stream, each with a key and an idempotency key. */
+import { backoffMs, RETRY_DEFAULTS } from '../../../lib/client/retry.ts';
 import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
@@ -22,12 +23,18 @@ const LOADS = [
 const BODY_BYTES = 256;
 const LAST_FLUSH_MS = 180_000;
 
-export const EVENT_ROWS = Object.fromEntries(
-  LOADS.map((load) => [
+const BURST = { rate: 2_500, seconds: 2 };
+const LAMBDA_QUOTA_DEFAULT = 1_000;
+/** Of a 503. */
+const RETRY_AFTER_MS = 1_000;
+
+export const EVENT_ROWS = Object.fromEntries([
+  ...LOADS.map((load) => [
     `single events: ${load.rate} a second with auto_express ${load.autoExpress}`,
     ({ seed }) => priceEvents({ ...load, seed }),
   ]),
-);
+  ['a burst of 5 000 single events', ({ seed }) => priceBurst(seed)],
+]);
 
 /** Above an idle stage. Includes the start on S3 and the flushes, but no readers, packing or storage. */
 export async function priceEvents(load: Load) {
@@ -48,16 +55,55 @@ export async function priceEvents(load: Load) {
 async function publishEvents(stage: Stage, arrivals: Arrivals) {
   await declareStream(stage.fastApi, 'events', {});
   const times = await sendAtRandom(stage, arrivals, (index, random) => {
-    const event = {
-      body: Uint8Array.from({ length: BODY_BYTES }, () => 256 * random()),
-      contentType: 'application/octet-stream',
-      key: Buffer.from(`k${Math.floor(100_000 * random())}`),
-    };
-    const idempotency = { kind: 'messages', keys: [{ index: 0, key: `event/${index}` }] };
-    const request = { stream: 'events', batch: encodeBatch([event], true), idempotency };
+    const request = eventRequest(index, random);
     return stage.request((api) => publishMessages(api, request));
   });
   await stage.sleep(LAST_FLUSH_MS);
   stage.figures();
   return times;
+}
+
+function eventRequest(index: number, random: () => number) {
+  const event = {
+    body: Uint8Array.from({ length: BODY_BYTES }, () => 256 * random()),
+    contentType: 'application/octet-stream',
+    key: Buffer.from(`k${Math.floor(100_000 * random())}`),
+  };
+  const idempotency = { kind: 'messages', keys: [{ index: 0, key: `event/${index}` }] };
+  return { stream: 'events', batch: encodeBatch([event], true), idempotency };
+}
+
+/** Each producer retries as the client does. A failed request is billed, unless Lambda has throttled it. */
+async function priceBurst(seed: number) {
+  const stage = createStage(seed);
+  const now = stage.clock.elapsedMs;
+  stage.account.quota = LAMBDA_QUOTA_DEFAULT;
+  const billedMs: number[] = [];
+  const publish = async (index: number, random: () => number) => {
+    const request = eventRequest(index, random);
+    const beganMs = now();
+    for (let attempt = 1; attempt <= RETRY_DEFAULTS.attempts; attempt++) {
+      const sentMs = now();
+      const isStored = await stage.request((api) => publishMessages(api, request));
+      const isThrottled = now() === sentMs;
+      if (!isThrottled) billedMs.push(now() - sentMs);
+      if (isStored) return now() - beganMs;
+      const pauseMs = backoffMs(attempt, RETRY_DEFAULTS, random);
+      await stage.sleep(isThrottled ? pauseMs : Math.max(pauseMs, RETRY_AFTER_MS));
+    }
+    return undefined;
+  };
+  const times = await stage.run(
+    declareStream(stage.fastApi, 'events', {}).then(() =>
+      sendAtRandom(stage, { ...BURST, seed }, publish),
+    ),
+  );
+  stage.figures();
+  const stored = times.filter(Boolean);
+  return {
+    '$/million': (perMillion(spent(stage), billedMs) * billedMs.length) / stored.length,
+    ...percentiles('ack', stored),
+    'API instances': stage.account.peak.api,
+    failed: times.length - stored.length,
+  };
 }

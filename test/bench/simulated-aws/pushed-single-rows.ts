@@ -28,7 +28,7 @@ interface Load extends Arrivals, Omit<Source, 'rates'> {
 const SOURCES: Record<string, Source> = {
   "a stream's group": { rates: [10, 50, 150, 300, 400] },
   'a group ordered by 700 keys': { rates: [10, 50, 150, 300], keys: 700 },
-  'a priority queue': { rates: [10, 150, 300], priorities: 5 },
+  'a priority queue': { rates: [10, 100, 150, 300], priorities: 5 },
 };
 const SECONDS = 30;
 const DRAIN_MS = 10_000;
