@@ -147,6 +147,12 @@ export class Client {
     return fields.uint(2);
   }
 
+  /** Resolves when the server has ended the socket without a Close. */
+  async dropped() {
+    await this.closed;
+    expect(this.inbox.close).toEqual([]);
+  }
+
   logIn({ name = 'guest', password = 'guest', mechanism = 'PLAIN' } = {}) {
     return this.code('saslAuthenticate', (fields) =>
       fields.text(mechanism).prefixed(4, `\0${name}\0${password}`),

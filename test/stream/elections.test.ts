@@ -99,7 +99,7 @@ base('RS13: a member that never answers loses its connection after 60 s', async 
   await expectUpdate(first, false);
   expect([first.inbox.close, second.inbox.consumerUpdate]).toEqual([[], []]);
   await passSeconds(api, 15);
-  expect(await first.closeCode()).toBe(17);
+  await first.dropped();
   await expectUpdate(second, true);
 });
 
@@ -108,7 +108,7 @@ base('RS13: a server that loses its store stops before another replaces its memb
   link.isCut = true;
   await join(second);
   await passSeconds(api, 21);
-  expect(await first.closeCode()).toBe(6);
+  await first.dropped();
   expect(second.inbox.consumerUpdate).toEqual([]);
   await passSeconds(api, 12);
   await expectUpdate(second, true);
@@ -158,7 +158,7 @@ base('RS13: a run stops being current at its deadline, before its timers have ru
   suspendedMs = 25_000;
   await client.publish('b');
   await passSeconds(api, 21);
-  expect(await client.closeCode()).toBe(6);
+  await client.dropped();
   expect(client.chunks).toEqual([]);
 });
 

@@ -73,7 +73,7 @@ base.each(['before', 'after'])(
     await client.roundTrip();
     expect(client.answers).toEqual([]);
     release();
-    expect(await client.closeCode()).toBe(15);
+    await client.dropped();
     expect(client.answers).toEqual([[1n, 1]]);
     expect(store.calls('commit')).toBe(2);
     expect(api.errors).toMatchObject([{ event: 'stream_failed', operation: 'publish' }]);

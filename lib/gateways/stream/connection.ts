@@ -37,6 +37,7 @@ const EMPTY_FIELD_BYTES: Partial<Record<Command, number>> = {
   resolveOffsetSpec: 10,
 };
 const DENIALS: readonly number[] = [CODE.accessRefused, CODE.loginFailed, CODE.userChanged];
+const BAD_FRAMES: readonly number[] = [CODE.unknownFrame, CODE.frameTooLarge];
 /** The memory of a waiting request, beyond its frame. */
 const REQUEST_BYTES = 1_024;
 /** Bounds the warnings that one connection can cause. */
@@ -93,9 +94,17 @@ export class Connection {
     return this.#context.login.principal;
   }
 
+  /**
+   * Only a client that broke the protocol gets a Close. Java takes one as final and JavaScript throws on it, whereas
+   * every client can recover from a socket that ends.
+   */
   fail(error: unknown, operation?: Command): void {
     const { code, message } = this.#report(error, operation);
+    const isViolation = this.#handshake.isOpen
+      ? BAD_FRAMES.includes(code)
+      : code !== CODE.notAvailable;
     this.#closeWith(() => {
+      if (!isViolation) return;
       this.#context.transport.send(KEY.close, (fields) =>
         fields.uint(4, 0).uint(2, code).text(message),
       );

@@ -105,6 +105,16 @@ test('RS7: the JavaScript client reads a copy', async () => {
   });
 });
 
+test('RS4: a shutdown reaches the listener with which the JavaScript client reconnects', async () => {
+  const port = await freePort();
+  const server = await startServer({ args: [`--stream-port=${port}`], onLog: () => {} });
+  const closed = Promise.withResolvers();
+  await connectStream(port, { listeners: { connection_closed: closed.resolve } });
+  // A Close frame would be an uncaught exception in the client.
+  await server.close();
+  expect(await closed.promise).toBe(false);
+});
+
 test('RS1 RS2: varve/server serves TLS and users, and advertises the name that the client asked for', async () => {
   const [cert, key, users] = ['cert.pem', 'key.pem', 'users.json'].map(temporaryPath);
   const request =
