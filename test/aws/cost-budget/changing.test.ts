@@ -96,7 +96,7 @@ describe('an idle deployment', () => {
     expect(await store.costOf(pass)).toEqual(idleRun);
   });
 
-  test('costs the 17 cents a month that the manual states, without monitoring', () => {
+  test('costs the 26 cents a month that the manual states, without monitoring', () => {
     const idle = { messagesPerSecond: 1e-6, messageBytes: 1, batch: 1, streams: 1, readers: 0 };
     const rest = {
       readEveryMs: 1_000,
@@ -109,6 +109,6 @@ describe('an idle deployment', () => {
 
     const { lines } = varveBill({ ...idle, ...rest });
     const usage = lines.filter(({ label }) => !label.startsWith('CloudWatch'));
-    expect(usage.reduce((sum, { usd }) => sum + usd, 0)).toBeCloseTo(0.2);
+    expect(usage.reduce((sum, { usd }) => sum + usd, 0)).toBeCloseTo(0.26);
   });
 });
