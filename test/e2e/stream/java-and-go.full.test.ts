@@ -2,7 +2,9 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../../bench/contenders/peer-process.ts';
+import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryPath } from '../../support/users.ts';
 import { readAll, startBalanced } from './balanced.ts';
 import { runJava } from './java-client.ts';
@@ -26,6 +28,20 @@ test('RS13: a Java group rebalances without a duplicate', async () => {
   const [, result] = await runJava(['rebalance', port, 30_000]);
   expect(JSON.parse(result)).toEqual({ received: 30_000, duplicates: 0, skips: 0, members: 2 });
   expect(servers[0].errors()).toBe('');
+});
+
+test('RS4: a Java producer and consumer continue after a graceful restart', async () => {
+  const port = await freePort();
+  const options = { data: temporaryPath('data'), flags: [`--stream-port=${port}`] };
+  let server = await startServerProcess(options);
+  onTestFinished(() => server.end());
+  const lines = await runJava(['restart', port], async (output) => {
+    if (!output.includes('running')) return;
+    await server.end('SIGTERM');
+    server = await startServerProcess(options);
+    await fetch(`${server.url}/v1/streams/s/messages`, { method: 'POST', body: 'first' });
+  });
+  expect(lines).toEqual(['running', 'first', 'second']);
 });
 
 test('RS9: Go publishes large batches in every compression', async () => {

@@ -15,6 +15,7 @@ public class Clients {
     try {
       switch (args[0]) {
         case "codecs" -> codecs();
+        case "restart" -> restart();
         case "rebalance" -> group(Integer.parseInt(args[2]), true);
         default -> group(Integer.parseInt(args[2]), false);
       }
@@ -69,6 +70,27 @@ public class Clients {
       await(() -> received.get() == 1000);
       System.out.println(stream + " " + intact + " " + environment.queryStreamStats(stream).firstOffset());
     }
+  }
+
+  /** The first message comes from the restarted server, and the second from the producer that outlived the restart. */
+  static void restart() throws Exception {
+    Environment environment = connect();
+    environment.streamCreator().stream("s").create();
+    BlockingQueue<String> received = new LinkedBlockingQueue<>();
+    environment.consumerBuilder().stream("s").offset(OffsetSpecification.first())
+        .messageHandler((context, message) -> received.add(new String(message.getBodyAsBinary()))).build();
+    Producer producer = environment.producerBuilder().stream("s").build();
+    // A client that is still busy can notice the end of the socket before the server's last frame.
+    Thread.sleep(1000);
+    System.out.println("running");
+    System.out.println(received.take());
+    for (boolean isConfirmed = false; !isConfirmed; Thread.sleep(20)) {
+      CompletableFuture<Boolean> answer = new CompletableFuture<>();
+      producer.send(producer.messageBuilder().addData("second".getBytes()).build(),
+          status -> answer.complete(status.isConfirmed()));
+      isConfirmed = answer.get();
+    }
+    System.out.println(received.take());
   }
 
   /** A named producer and a group of two. With `joinsLate`, the second member starts while messages flow. */
