@@ -14,10 +14,12 @@ import { FORMAT_VERSION } from '../../lib/embedded/sqlite/schema.ts';
 import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
 import { createLocalWaker } from '../../lib/process/local-waker.ts';
 import { startServer } from '../mqtt/broker.ts';
+import { startListener } from '../stream/client.ts';
 import { createApi } from '../support/api.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { fixturePath, loadAws, readFixture } from './fixture-file.ts';
 import {
+  entityAt,
   fromPublisher,
   HOUR_MS,
   LARGE_RETAINED,
@@ -441,6 +443,29 @@ function testFixture(fixture) {
       headers: { 'last-event-id': `44,0,0,${id}` },
     });
     expect(text).toMatch(/event: restored\ndata: {"next":40,.*"text":"new"/s);
+  });
+
+  test.each([
+    { stream: 'entities', count: 160, derived: 'a key index', folder: '/k/' },
+    { stream: 'recent', count: 200, derived: 'a draft', folder: '/s/' },
+  ])('reads one key of $stream, on AWS through $derived', async ({ stream, count, folder }) => {
+    const getRange = api.objects && vi.spyOn(api.objects, 'getRange');
+    const offsets = Array.from({ length: count }, (_, offset) => offset);
+
+    const found = await read(stream, 'from=first&key=e3');
+
+    expect(found.map((text) => Number.parseInt(text, 10))).toEqual(
+      offsets.filter((offset) => entityAt(offset) === 'e3'),
+    );
+    if (getRange) expect(getRange.mock.calls.join()).toContain(folder);
+  });
+
+  test('returns the message of a stream client with its sections', async () => {
+    const listener = await startListener(api);
+    const client = await listener.open();
+    await client.subscribe(0, 'native');
+    expect(await client.text(1)).toMatch(/not a header.*application\/json.*region.*eu.*{"id":1}$/s);
+    await listener.close();
   });
 }
 

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
 import { connectAsync } from 'mqtt';
+import { connectStream } from '../e2e/stream/js-client.ts';
 
 export const LARGE_TEXT = 'large '.repeat(1_000);
 export const HOUR_MS = 3_600_000;
@@ -32,6 +33,20 @@ export async function writeHistory(call) {
     const message = { text: `${n} `.padEnd(20_000, 'x'), key: `k${n % 3}`, headers: { n } };
     await call('POST streams/history/messages', { messages: [message] });
   }
+}
+
+/** The key of the event at `offset` in the streams `entities` and `recent`. */
+export const entityAt = (offset) => `e${offset % 20}`;
+
+/** Written before maintenance runs: enough pieces for a key index, and enough single publishes for a draft. */
+export async function writeEntities(call) {
+  const event = (offset, size) => ({ text: `${offset} `.padEnd(size, 'x'), key: entityAt(offset) });
+  await call('PUT streams/entities', { segment_max_bytes: 300_000 });
+  for (let offset = 0; offset < 160; offset++)
+    await call('POST streams/entities/messages', { messages: [event(offset, 20_000)] });
+  await call('PUT streams/recent');
+  for (let offset = 0; offset < 200; offset++)
+    await call('POST streams/recent/messages', { messages: [event(offset, 10)] });
 }
 
 async function writeLog(call) {
@@ -431,6 +446,20 @@ async function writeProjections(call) {
   return paths;
 }
 
+async function writeStreamClientMessage(call) {
+  await call('PUT streams/native');
+  const client = await connectStream(Number(new URL(call.streamUrl).port));
+  const publisher = await client.declarePublisher({ stream: 'native', publisherRef: 'java' });
+  const confirmed = new Promise((resolve) => publisher.on('publish_confirm', resolve));
+  await publisher.send(Buffer.from('{"id":1}'), {
+    messageProperties: { contentType: 'application/json', subject: 'not a header' },
+    applicationProperties: { region: 'eu' },
+  });
+  await confirmed;
+  await client.close();
+  return ['streams/native/messages?from=first', 'streams/native/publishers'];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -460,5 +489,9 @@ export const FEATURES = [
   ],
   writeProjections,
   // `write-fixture.ts` records a restore in the streams of the first phases.
-  () => ['streams/history'],
+  async (call) => [
+    'streams/history',
+    'streams/entities/segments',
+    ...(await writeStreamClientMessage(call)),
+  ],
 ];

@@ -14,7 +14,7 @@ import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { fixturePath, readFixture, writeFixture } from './fixture-file.ts';
-import { FEATURES, writeExpressHistory, writeHistory } from './workload.ts';
+import { FEATURES, writeEntities, writeExpressHistory, writeHistory } from './workload.ts';
 
 const [checkout, store, name] = argv.slice(2);
 if (name === undefined) throw new Error('usage: write-fixture.ts CHECKOUT embedded|aws NAME');
@@ -28,7 +28,10 @@ const [claims, responses] = [{}, {}];
 
 if (format >= 6) await withServer(nowMs - 180_000, '1h', writeExpressHistory);
 await withServer(nowMs - 60_000, '1h', writeHistory);
-if (format >= 15) recordRestore(nowMs - 30_000);
+if (format >= 15) {
+  await withServer(nowMs - 45_000, '1h', writeEntities);
+  recordRestore(nowMs - 30_000);
+}
 if (format > 1) await withServer(nowMs, '100ms', waitUntilPacked);
 // No more maintenance: tombstones and scheduled work are left for the build under test.
 await withServer(nowMs, '1h', async (call) => {
@@ -42,7 +45,9 @@ writeFixture(fixturePath(name), { store, format, nowMs, claims, responses, ...st
 async function waitUntilPacked(call) {
   for (let attempt = 0; attempt < 100; attempt++) {
     const { segments } = await call('GET streams/history/segments');
-    if (segments.filter(({ state }) => state === 'packed').length === 2) return;
+    // No response shows drafts and key indexes, which follow the packing. The fixture's test requires them.
+    if (segments.filter(({ state }) => state === 'packed').length === 2)
+      return await setTimeout(format >= 15 ? 10_000 : 0);
     await setTimeout(100);
   }
   throw new Error('the server did not pack both sealed segments');
@@ -76,7 +81,9 @@ function recordRestore(atMs) {
 }
 
 async function withServer(atMs, maintainEvery, use) {
-  const hasMqtt = format >= 10 && atMs === nowMs && maintainEvery === '1h';
+  const isLast = atMs === nowMs && maintainEvery === '1h';
+  const hasMqtt = format >= 10 && isLast;
+  const hasStreamPort = format >= 15 && isLast;
   const preload = import.meta.resolve('./server-preload.ts');
   const server = spawn(execPath, ['--import', preload, resolve(checkout, 'lib/server.ts')], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -84,6 +91,7 @@ async function withServer(atMs, maintainEvery, use) {
       ...environmentAt(atMs),
       VARVE_PORT: '0',
       ...(hasMqtt && { VARVE_MQTT_PORT: '0' }),
+      ...(hasStreamPort && { VARVE_STREAM_PORT: '0' }),
       VARVE_MAINTAIN_EVERY: maintainEvery,
     },
   });
@@ -94,8 +102,10 @@ async function withServer(atMs, maintainEvery, use) {
       greeting += `${line}\n`;
       const url = /listens on (\S+)/.exec(greeting)?.[1];
       const mqttUrl = /mqtt:\S+/.exec(greeting)?.[0];
-      if (url === undefined || (hasMqtt && mqttUrl === undefined)) continue;
-      return await use(Object.assign((request, body) => send(url, request, body), { mqttUrl }));
+      const streamUrl = /rabbitmq-stream:\S+/.exec(greeting)?.[0];
+      if (!url || (hasMqtt && !mqttUrl) || (hasStreamPort && !streamUrl)) continue;
+      const call = (request, body) => send(url, request, body);
+      return await use(Object.assign(call, { mqttUrl, streamUrl }));
     }
     throw new Error('the server did not start');
   } finally {
