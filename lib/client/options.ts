@@ -151,7 +151,8 @@ const PAGES =
   'stream key filter match matchUnfiltered fromDefault onGap pageBytes=max_bytes signal';
 const START = `${PAGES} from consumer commit generation track onFuture ifStreamId sourceId newest`;
 const MEMBER = 'member max lease onLost onGap signal';
-const BATCH = 'publisher firstId=publishing_id epoch copied skipThrough idempotencyKey signal';
+const BATCH =
+  'publisher firstId=publishing_id epoch copied keepDuplicates skipThrough idempotencyKey signal';
 
 export const normalize = {
   connect: accepting(

@@ -26,8 +26,10 @@ export interface BatchOptions {
   readonly firstId?: number;
   /** Fences publishers with the same name and a lower epoch (SPEC D11). */
   readonly epoch?: number;
-  /** For a named publisher of a stream or super stream: another stream has accepted the messages, so none is a duplicate by value. */
+  /** For a named publisher of a stream or super stream: another stream has accepted the messages, so their headers stay as they are. */
   readonly copied?: boolean;
+  /** For a named publisher of a stream or super stream: no message is a duplicate by value. */
+  readonly keepDuplicates?: boolean;
   /** For a named publisher of a stream or super stream, with no messages: raises its highest id to this value. */
   readonly skipThrough?: number;
   /** Identifies the whole call, of any size: a later call with this key stores nothing. Its messages cannot have their own. */
@@ -73,7 +75,7 @@ export async function publishRequest<Result>(
     withId(entry, index, options),
   );
   const { entries, requestKey } = placeKey(prepared, options);
-  const { publisher, epoch, copied, skipThrough } = options;
+  const { publisher, epoch, copied, keepDuplicates, skipThrough } = options;
   const { isRepeatable, pause } = retryRules(entries, options);
   const signal = signalOf(options, tools.signal);
   const call = {
@@ -82,6 +84,7 @@ export async function publishRequest<Result>(
       publisher,
       epoch,
       copied,
+      keep_duplicates: keepDuplicates,
       skip_through: skipThrough,
       idempotency_key: requestKey,
       ...query,

@@ -96,6 +96,34 @@ describe.for(['embedded', 'aws'])('%s', (store) => {
     },
   );
 
+  test.for([
+    ['has no deduplication', {}, ''],
+    ['deduplicates by another header', { deduplication: { header: 'id' } }, ''],
+    ['gets --deduplicate', { deduplication: { cacheTtl: '1s' } }, ' --deduplicate'],
+  ] as const)(
+    'CP5: the destination skips duplicates of a source that %s',
+    async ([, settings, flag]) => {
+      const { api, client, post, texts } = start(store);
+      const deduplication = { cacheSize: 100 };
+      await client.stream('a').declare(settings);
+      await client.stream('b').declare({ deduplication });
+      await client.superStream('c').declare({ partitions: 1, deduplication });
+      for (const value of 'vvw') {
+        await post('a', { 'Varve-Header-eventType': 'Paid' }, [valued(value)]);
+        await api.clock.advance(1_300);
+      }
+
+      for (const destination of ['b', 'c'])
+        expect(await varve(`copy a ${destination}${flag}`)).toEqual({
+          code: 0,
+          err: '',
+          out: '2 copied, 1 skipped by the destination as a duplicate, at offset 3 of 3',
+        });
+      for (const stream of ['b', 'c-0'])
+        expect(await texts(stream, { filter: { eventType: 'Paid' } })).toBe('vw');
+    },
+  );
+
   test('CP5: a copied dead letter keeps its history, without the offset', async () => {
     const { api, client, fill, read } = start(store);
     await client.stream('dead').declare();

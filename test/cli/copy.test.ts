@@ -159,9 +159,9 @@ test('CP2: a batch that is too large for only one partition is split', async () 
   expect(await copyDeduplicated('skewed', messages)).toEqual({
     code: 0,
     err: '',
-    out: '150 copied, at offset 150 of 150',
+    out: '149 copied, 1 skipped by the destination as a duplicate, at offset 150 of 150',
   });
-  expect([(await all('skewed-0')).length, (await all('skewed-1')).length]).toEqual([147, 3]);
+  expect([(await all('skewed-0')).length, (await all('skewed-1')).length]).toEqual([147, 2]);
 });
 
 test('CP3: it suggests no --from that would double messages', async () => {

@@ -69,6 +69,11 @@ test(
           headers: { 'Varve-Header-Id': '1' },
           body,
         });
+      await client.stream('unique').declare({ deduplication });
+      expect((await copy('s unique')).code).toBe(0);
+      expect(await texts(client, 'unique')).toBe('ab');
+
+      await client.stream('s').update({ deduplication });
       for (const words of ['s whole', 's parts'])
         expect(await copy(words)).toMatchObject({
           code: 1,

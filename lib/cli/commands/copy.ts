@@ -29,6 +29,7 @@ interface Options extends Selection, ServiceFlags, DestinationOptions {
   readonly destination: string;
   readonly follow?: boolean;
   readonly name?: string;
+  readonly deduplicate?: boolean;
 }
 
 export function addCopy(program: Command, context: Context): void {
@@ -47,6 +48,7 @@ export function addCopy(program: Command, context: Context): void {
     .option('--to-sign <service>', 'like --sign, for the destination')
     .option('--to-profile <name>', 'the AWS profile that signs for the destination')
     .option('--name <name>', 'makes this a separate copy, although the selection is the same')
+    .option('--deduplicate', 'let the destination skip duplicates, even if the source deduplicates')
     .option('--assume-new', 'start although the destination cannot show that this copy is new')
     .addHelpText(
       'after',

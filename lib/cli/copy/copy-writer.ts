@@ -18,6 +18,8 @@ export type Attempt = <Result>(work: () => Promise<Result>) => Promise<Result>;
 interface WriterOptions {
   readonly copyId: string;
   readonly records: Records;
+  /** The destination's deduplication must skip no message. */
+  readonly keepsDuplicates: boolean;
   readonly attempt: Attempt;
   /** Prints each warning once. */
   readonly warn: (message: string) => void;
@@ -149,15 +151,17 @@ export class CopyWriter {
   async #publish(lines: readonly Line[]): Promise<boolean> {
     const [first] = lines;
     if (first === undefined) return true;
+    const { keepsDuplicates, warn } = this.#options;
     if (this.#isOlder) {
-      await requireAllStored(this.#destination, lines);
-      warnOfLostHeaders(lines, this.#options.warn);
+      if (keepsDuplicates) await requireAllStored(this.#destination, lines);
+      warnOfLostHeaders(lines, warn);
     }
+    const asCopy = { copied: true, ...(keepsDuplicates && { keepDuplicates: true }) };
     const epoch = first.number;
     try {
       const result = await this.#target.publish(
         lines.map(({ message }) => message),
-        { publisher: this.#publisher, epoch, ...(!this.#isOlder && { copied: true }) },
+        { publisher: this.#publisher, epoch, ...(!this.#isOlder && asCopy) },
       );
       this.#countDuplicates([result].flat());
       this.#latest = { ...this.#latest, epoch };

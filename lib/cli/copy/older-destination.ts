@@ -1,13 +1,13 @@
 /** A destination before 0.6.0 treats a copied message as a new one. These checks keep that from going unnoticed (SPEC CP5). */
 import { Buffer } from 'node:buffer';
 import { ClientError } from '../../client/client-error.ts';
-import type { StreamInfo } from '../../client/stream.ts';
 import { messageValue } from '../../core/log/message-value.ts';
 import { quote } from '../../core/quote.ts';
 import { loadEach } from '../../health/loading.ts';
 import { headerTexts } from '../../wire/header-texts.ts';
 import type { Line } from '../shared/upload.ts';
 import { headersTextOf } from './copied-message.ts';
+import { deduplicationHeader } from './deduplication.ts';
 import type { Destination } from './destination.ts';
 
 /** The mark of an HTTP header. Trace headers have it too, but are written in lower case. */
@@ -17,7 +17,7 @@ const DEATH_HEADER = /"x-(?:death"|first-death-)/;
 export function isOlderServer(error: unknown): boolean {
   if (!(error instanceof ClientError) || error.code !== 'invalid_request') return false;
   const { field } = error.details;
-  return field === 'copied' || field === 'skip_through';
+  return field === 'copied' || field === 'keep_duplicates' || field === 'skip_through';
 }
 
 /** Throws if the destination's deduplication could skip a line. A policy can set it at any time. */
@@ -32,15 +32,9 @@ export async function requireAllStored(
     const valued = header === undefined ? undefined : lines.find((line) => hasValue(line, header));
     if (valued === undefined) return;
     throw new Error(
-      `${quote(stream)} deduplicates by ${header}, so its server could skip the message at offset ${valued.number}; upgrade the destination to Varve 0.6.0, or copy to a stream without deduplication, and run the command again`,
+      `${quote(stream)} deduplicates by ${header}, so its server could skip the message at offset ${valued.number}; upgrade the destination to Varve 0.6.0, copy to a stream without deduplication, or add --deduplicate to let it skip`,
     );
   });
-}
-
-function deduplicationHeader({ effective_settings: settings }: StreamInfo): string | undefined {
-  const value = settings['deduplication']?.value;
-  const isSet = typeof value === 'object' && value !== null && 'header' in value;
-  return isSet ? String(value.header) : undefined;
 }
 
 function hasValue(line: Line, header: string): boolean {

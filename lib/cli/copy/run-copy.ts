@@ -10,6 +10,7 @@ import type { Context } from '../shared/context.ts';
 import { batchesOf, earlierSources } from './copied-message.ts';
 import { holdWarning, otherCopyWarning } from './copy-warnings.ts';
 import { CopyWriter } from './copy-writer.ts';
+import { isJudgedBySource } from './deduplication.ts';
 import {
   type Destination,
   type DestinationOptions,
@@ -38,6 +39,7 @@ interface CopyRequest extends DestinationOptions {
   readonly selection: Selection;
   readonly name?: string;
   readonly follow?: boolean;
+  readonly deduplicate?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -54,6 +56,7 @@ interface CopyPlan {
   readonly copyId: string;
   readonly destination: Destination;
   readonly records: Records;
+  readonly keepsDuplicates: boolean;
   readonly origin: Origin;
   readonly from: number;
   readonly warnings: readonly string[];
@@ -66,7 +69,7 @@ export async function* runCopy(request: CopyRequest): AsyncGenerator<CopyProgres
   const retrying = follow ? lasting(limited, signal) : limited;
   const stream = sourceOf(request, retrying.policy.attempts);
   const plan = await planCopy(stream, request);
-  const { copyId, destination, records, from } = plan;
+  const { copyId, destination, records, keepsDuplicates, from } = plan;
   const warnings = new Set<string>();
   const warn = (message: string): void => {
     if (!warnings.has(message)) source.context.warn(`warning: ${message}`);
@@ -76,6 +79,7 @@ export async function* runCopy(request: CopyRequest): AsyncGenerator<CopyProgres
   const writer = new CopyWriter(destination, {
     copyId,
     records,
+    keepsDuplicates,
     warn,
     attempt: (work) => retried(retrying, signal, work),
   });
@@ -151,16 +155,18 @@ async function planCopy(stream: Stream, request: CopyRequest): Promise<CopyPlan>
       throw new UsageError(
         'cannot copy a stream onto itself or a restored backup of it; name another destination, or add --to-url or --super-stream',
       );
-    return { destination, ...(await loadRecords(destination, copyId, request.assumeNew)) };
+    const keepsDuplicates = !request.deduplicate && (await isJudgedBySource(info, destination));
+    const loaded = await loadRecords(destination, copyId, request.assumeNew);
+    return { destination, keepsDuplicates, ...loaded };
   }).catch((error) => explainDestination(error, target.context));
-  const { destination, records, publishers } = found;
+  const { destination, records, publishers, keepsDuplicates } = found;
   const start = await startOf(stream, { info, records, selection });
   const warnings = [
     start.from > info.next ? await checkStart(stream, start.from, request) : undefined,
     records.some(Boolean) ? undefined : otherCopyWarning(publishers, info, selection),
     await holdWarning(stream, info),
   ].filter((warning) => warning !== undefined);
-  return { copyId, destination, records, warnings, ...start };
+  return { copyId, destination, records, keepsDuplicates, warnings, ...start };
 }
 
 interface StartInput {

@@ -212,7 +212,7 @@ function decideAppend(
     settings === null || messages.length === 0
       ? { duplicates: [], recorded: [] }
       : deduplicateValues(messages, values, { settings, nowMs: command.timeMs });
-  const repeatedValues = command.publisher?.isCopy ? [] : valued.duplicates;
+  const repeatedValues = command.publisher?.keepsDuplicates ? [] : valued.duplicates;
   const duplicates = withRepeats(repeatedValues, keyed.repeats, command);
   const held = delaysOf(command, duplicatePrefix, duplicates);
   const cut = { duplicatePrefix, duplicates, held };

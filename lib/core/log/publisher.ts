@@ -20,8 +20,8 @@ export interface PublisherClaim {
   readonly name: PublisherName;
   readonly ids: readonly number[];
   readonly epoch?: number;
-  /** Another stream has accepted the messages, so none is a duplicate by value (SPEC CP5). */
-  readonly isCopy?: true;
+  /** No message is a duplicate by value (SPEC CP5). */
+  readonly keepsDuplicates?: true;
   /** The only message is a placeholder, which raises the highest id and is not stored (SPEC CP6). */
   readonly isSkip?: true;
 }

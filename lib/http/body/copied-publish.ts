@@ -16,7 +16,12 @@ import { bufferOf } from './json-body.ts';
 export const COPY_OPTIONS = {
   copied: z.boolean().optional().meta({
     description:
-      'Another stream has already accepted these messages. None is a duplicate by its deduplication value, and headers keep what a binary read returned: their matching in any case, and their history of deaths. Requires `publisher`.',
+      'Another stream has already accepted these messages, so their headers keep what a binary read returned: their matching in any case, and their history of deaths. Requires `publisher`.',
+    default: false,
+  }),
+  keep_duplicates: z.boolean().optional().meta({
+    description:
+      'No message is a duplicate by its deduplication value. New values are still cached. Requires `publisher`.',
     default: false,
   }),
   skip_through: z
@@ -30,6 +35,7 @@ export const COPY_OPTIONS = {
 
 export interface CopyOptions {
   readonly copied?: boolean | undefined;
+  readonly keep_duplicates?: boolean | undefined;
   readonly skip_through?: number | undefined;
 }
 

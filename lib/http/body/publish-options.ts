@@ -105,12 +105,12 @@ export function publisherClaim(
   { batch, messageIds }: BuiltBatch,
 ): PublisherClaim | undefined {
   if (batch.count === 0) return undefined;
-  const { epoch, copied } = options;
+  const { epoch, copied, keep_duplicates: keepsDuplicates } = options;
   const isSkip = options.skip_through !== undefined;
-  if ((copied || isSkip) && options.publisher === undefined) {
-    const field = isSkip ? 'skip_through' : 'copied';
+  const needing = { skip_through: isSkip, copied, keep_duplicates: keepsDuplicates };
+  const [field] = Object.entries(needing).find(([, isSet]) => isSet) ?? [];
+  if (field !== undefined && options.publisher === undefined)
     throw invalid(field, `${field} needs a publisher`);
-  }
   const planned = planPublishingIds({
     count: batch.count,
     publisher: options.publisher,
@@ -129,7 +129,7 @@ export function publisherClaim(
     name: parsed.name,
     ids: planned.ids,
     ...(epoch !== undefined && { epoch }),
-    ...(copied && { isCopy: true }),
+    ...(keepsDuplicates && { keepsDuplicates }),
     ...(isSkip && { isSkip }),
   };
 }

@@ -1,4 +1,4 @@
-/** The publish parameters `copied` and `skip_through`. */
+/** The publish parameters `copied`, `keep_duplicates` and `skip_through`. */
 import { expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 
@@ -35,6 +35,7 @@ test.for([
   ['skip_through=1&publisher=p&create=true', undefined, 'create'],
   ['skip_through=1&publisher=p&publishing_id=1', undefined, 'publishing_id'],
   ['copied=true', 'a', 'copied'],
+  ['keep_duplicates=true', 'a', 'keep_duplicates'],
 ])('CP5 CP6: %s with the body %s is refused', async ([query, body, field], { api }) => {
   await api.call(`PUT ${STREAM}`);
   const answer = await api.call(`POST ${STREAM}/messages?${query}`, { body });
