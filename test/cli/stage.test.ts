@@ -132,6 +132,23 @@ test.each([
 const byName = async (checks) =>
   Object.fromEntries((await Array.fromAsync(checks)).map((found) => [found.name, found]));
 
+test('DR1: without permission to check the backups, the table says so and passes', async () => {
+  const WarmThroughput = { ReadUnitsPerSecond: 12_000, WriteUnitsPerSecond: 4_000 };
+  const stage = fakeStage((action) => {
+    if (action === 'DescribeContinuousBackups') return denied();
+    if (action === 'DescribeTable') return { Table: { TableStatus: 'ACTIVE', WarmThroughput } };
+    return { Configuration: { Environment: { Variables: {} } } };
+  });
+  vi.spyOn(stage.account.s3, 'send').mockResolvedValue();
+  // The SDK's client does not use fetch, so the layout's check must not start.
+  let found: unknown;
+  for await (found of accountChecks(stage)) if (found.name === 'table') break;
+  expect(found).toMatchObject({
+    status: 'passed',
+    detail: expect.stringMatching(/backups were not checked.*dynamodb:DescribeContinuousBackups/),
+  });
+});
+
 test("DR1: it names the bucket that stopped a rollback, and another tool's stack that holds it", async () => {
   const stage = fakeStage((_, { PhysicalResourceId, StackName }) => {
     if (PhysicalResourceId === stage.bucket) return xml({ StackName: 'shop' });

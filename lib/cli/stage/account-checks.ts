@@ -10,7 +10,7 @@ import { capacityWarning } from '../../core/log/auto-express-setting.ts';
 import { invocationsForQuota } from '../../core/push/invocations.ts';
 import { createPrometheusMeter } from '../../http/system/prometheus-meter.ts';
 import { asFields } from '../../wire/fields.ts';
-import type { Account } from './account.ts';
+import { type Account, MissingPermission } from './account.ts';
 import {
   check,
   type Finding,
@@ -54,10 +54,25 @@ export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, bool
         ),
   );
   const serving = async () => (await stage.variable('VARVE_TABLE')) ?? stage.name;
-  yield check('table', async () => table(stage, await serving()));
-  yield check('backups', async () => backups(stage, await serving()));
+  yield* await tableChecks(stage, serving);
   yield check('layout', async () => layout(stage.account, await serving()));
   return true;
+}
+
+/** The permission for the backups is optional, because a pipeline may accept no check that was not run. */
+async function tableChecks(stage: Stage, serving: () => Promise<string>): Promise<Finding[]> {
+  const found = await check('table', async () => table(stage, await serving()));
+  let isDenied = false;
+  const recovery = await check('backups', async () =>
+    backups(stage, await serving()).catch((error: unknown) => {
+      isDenied = error instanceof MissingPermission;
+      throw error;
+    }),
+  );
+  if (!isDenied) return [found, recovery];
+  return [
+    { ...found, detail: `${found.detail}; its backups were not checked: ${recovery.detail}` },
+  ];
 }
 
 async function unreservedConcurrency(account: Account): Promise<number | undefined> {
