@@ -278,6 +278,14 @@ describe('varve dev', { timeout: 90_000 }, () => {
     expect(await dev(set, 'h.js=pages/c --cors-origin *', files).ended).toBe(2);
   });
 
+  test('DV1: it ignores an invalid VARVE_CORS_ORIGINS with a warning', async () => {
+    const files = { 'h.js': 'export function handler() {}' };
+    const own = `http://127.0.0.1:${await freePort(0)}`;
+    const { prints } = dev(own, 'h.js=pages/a', files, { VARVE_CORS_ORIGINS: 'localhost:5173' });
+    await prints(/VARVE_CORS_ORIGINS is ignored, because .localhost:5173. is not an origin/);
+    await prints('Ctrl-C');
+  });
+
   test('SS12: --super-stream makes dev and trace choose the super stream of a shared name', async () => {
     const client = connect({ url, onWarning() {} });
     await client.stream('both').publish({ text: 'in stream', key: 'k' }, { create: true });

@@ -1,18 +1,30 @@
 /** The web pages that may call the server of `varve dev` (SPEC DV1, A6). */
+import { quote } from '../../core/quote.ts';
 import { UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 
 const ANY_ORIGIN = 'would let every web page read and change the log; list the origins';
 
-/** The flag replaces the variable, as for `varve serve`. The server validates each origin. */
+/** The flag replaces the variable, as for `varve serve`. The server validates the flag's origins. */
 export function originsOf(context: Context, flags: readonly string[] | undefined): string[] {
   const lists = flags ?? [context.host.env['VARVE_CORS_ORIGINS'] || []].flat();
   const origins = lists.flatMap((list) => list.split(',').map((origin) => origin.trim()));
+  const invalid = flags ? undefined : origins.find((text) => text !== '*' && !isOrigin(text));
+  if (invalid !== undefined) {
+    context.warn(
+      `warning: VARVE_CORS_ORIGINS is ignored, because ${quote(invalid)} is not an origin; use only the scheme, host and port, as in http://localhost:5173`,
+    );
+    return [];
+  }
   if (!origins.includes('*')) return origins;
   if (flags !== undefined)
     throw new UsageError(`--cors-origin * ${ANY_ORIGIN}, as in http://localhost:5173`);
   context.warn(`warning: VARVE_CORS_ORIGINS=* is ignored, because it ${ANY_ORIGIN}`);
   return [];
+}
+
+function isOrigin(text: string): boolean {
+  return /^https?:/.test(text) && URL.canParse(text) && new URL(text).origin === text;
 }
 
 /** A server that was already running has origins of its own. */
