@@ -14,8 +14,7 @@ export interface ReceiveRequest {
   readonly max: number | undefined;
   /** How long to wait for the first message. */
   readonly waitSeconds: number;
-  /** By default, the current `lease` of the group or queue. */
-  readonly leaseMs?: number;
+  readonly leaseMs: number;
   /** Overrides `leaseMs`. */
   readonly lease?: string | number | undefined;
   /** Acknowledged in the same write. If that fails, no messages are claimed. */
@@ -25,6 +24,7 @@ export interface ReceiveRequest {
   readonly signal: AbortSignal | undefined;
 }
 
+/** Without a lease, the current one of the group or queue applies. */
 export function receive(
   place: GroupPlace,
   {
@@ -37,7 +37,7 @@ export function receive(
     settle,
     keepsOrder,
     signal,
-  }: ReceiveRequest,
+  }: Omit<ReceiveRequest, 'leaseMs'> & Partial<Pick<ReceiveRequest, 'leaseMs'>>,
 ): Promise<Received> {
   const named = { member, request_id: requestId, settle };
   const body = { ...named, max, wait: waitSeconds, lease, keeps_order: keepsOrder || undefined };

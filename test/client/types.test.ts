@@ -25,6 +25,7 @@ import {
   type SuperStream,
   type SuperStreamSettings,
 } from '../../lib/client/connect.ts';
+import type { ReceiveRequest } from '../../lib/client/receive.ts';
 import { pushEvent } from '../../lib/testing.ts';
 
 interface Order {
@@ -233,4 +234,8 @@ test('LR16: a webhook has the type of each framework’s handler', () => {
     (request: Request, env: object, context: object) => Promise<Response>
   >();
   expectTypeOf((request: Request) => hook(request)).toExtend<typeof hook>();
+});
+
+test('a receive request keeps the required lease of earlier releases', () => {
+  expectTypeOf<ReceiveRequest['leaseMs']>().toEqualTypeOf<number>();
 });
