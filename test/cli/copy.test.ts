@@ -334,7 +334,6 @@ test('SS12: the recipe moves a stream to partitions', async () => {
     '3 copied',
     '1 copied',
     '0 copied',
-    '0 copied',
   ]);
   expect((await varve('read flights --super-stream --key a --raw')).out).toBe('a\nA\na');
   const { out } = await varve('status --prefix flights');

@@ -1,4 +1,4 @@
-/** Runs the lines of docs/recipes.md in the real frameworks. */
+/** Runs the lines of docs/reference/push.md in the real frameworks. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -14,7 +14,7 @@ import { callOf, SECRET } from '../support/push/calls.ts';
 const BODY = '{"price": 1.50}';
 
 function withRecipe(start, app, hook) {
-  const blocks = readFileSync('docs/recipes.md', 'utf8').split(/```\w*\n/);
+  const blocks = readFileSync('docs/reference/push.md', 'utf8').split(/```\w*\n/);
   const code = blocks.find((block) => block.startsWith(start));
   compileFunction(code, ['app', 'hook', 'express'])(app, hook, express);
   return app;
