@@ -86,11 +86,11 @@ export async function run(args: readonly string[], host: Host): Promise<number> 
       examples('serve', 'publish orders --create \'{"total": 12}\'', 'tail -f orders'),
     );
   const context = new Context(host, program.opts());
-  for (const add of COMMAND_GROUPS) add(program, context);
   let running = program;
   program.hook('preAction', (_, command) => {
     running = command;
   });
+  for (const add of COMMAND_GROUPS) add(program, context);
   try {
     await program.parseAsync(args, { from: 'user' });
     return 0;

@@ -55,8 +55,13 @@ export function addStageLookup(program: Command, context: Context): void {
   for (const command of program.commands.filter(takesStage))
     command
       .option('--stage <name>', 'a stage in your AWS account, instead of --url')
-      .option('--region <name>', `the AWS region of --stage ${LOOKUP_DEFAULT}`)
-      .hook('preAction', () => useStage(program, command, context));
+      .option('--region <name>', `the AWS region of --stage ${LOOKUP_DEFAULT}`);
+  // The program's hooks run before a command's own, which can already call the API.
+  program.hook('preAction', async (_, running) => {
+    let command = running;
+    while (command.parent?.parent) command = command.parent;
+    if (takesStage(command)) await useStage(program, command, context);
+  });
 }
 
 async function useStage(program: Command, command: Command, context: Context): Promise<void> {
