@@ -33,12 +33,14 @@ export function describeResult(
   records: readonly CalledRecord[],
 ): { readonly text: string; readonly hasUnknownId: boolean } {
   const listed: unknown = JSON.parse(result)?.batchItemFailures;
-  const failures = [listed ?? []].flat().map(Object);
-  const offsets = new Map(records.map(({ messageId, varve }) => [messageId, varve.offset]));
+  const failures = [listed ?? []].flat().map(asFields);
+  const offsets = new Map<unknown, number>(
+    records.map(({ messageId, varve }) => [messageId, varve.offset]),
+  );
   const hasUnknownId = failures.some(({ itemIdentifier }) => !offsets.has(itemIdentifier));
   if (hasUnknownId || !Array.isArray(listed)) return { text: `returned ${result}\n`, hasUnknownId };
   const lines = failures.map(
-    (failure) => `offset ${offsets.get(failure.itemIdentifier)} ${describeFailure(failure)}\n`,
+    (failure) => `offset ${offsets.get(failure['itemIdentifier'])} ${describeFailure(failure)}\n`,
   );
   const handled = records.filter(({ messageId }) =>
     failures.every(({ itemIdentifier }) => itemIdentifier !== messageId),

@@ -6,6 +6,14 @@ import { printable } from '../../core/quote.ts';
 import { matches } from '../../http/push/allowed-targets.ts';
 import type { Account, Elements } from './account.ts';
 
+/** A statement of a function's own policy, as Lambda returns it. */
+interface PolicyStatement {
+  readonly Effect: string;
+  readonly Action: string | readonly string[];
+  readonly Principal: Readonly<Partial<Record<'Service' | 'AWS', string | readonly string[]>>>;
+  readonly Condition?: { readonly ArnLike?: { readonly 'AWS:SourceArn'?: string } };
+}
+
 export type Outcome =
   | { readonly status: 'passed' | 'not_run'; readonly detail: string }
   | { readonly status: 'failed' | 'warning'; readonly detail: string; readonly fix: string };
@@ -131,9 +139,9 @@ export class Stage {
   async allowedSources(name: string, principal: string): Promise<string[]> {
     const path = `/2015-03-31/functions/${encodeURIComponent(name)}/policy`;
     const found = await this.account.lambda<{ Policy: string }>('GetPolicy', path);
-    const statements: unknown[] = JSON.parse(found?.Policy ?? '{}').Statement ?? [];
+    const statements: readonly PolicyStatement[] =
+      JSON.parse(found?.Policy ?? '{}').Statement ?? [];
     return statements
-      .map(Object)
       .filter(
         ({ Effect, Action, Principal }) =>
           Effect === 'Allow' &&

@@ -51,7 +51,7 @@ export function brokerUsers(definitions: unknown, vhost: string): BrokerUsers {
 
 function entriesOf(definitions: unknown, section: string): Entry[] {
   const entries = asFields(definitions)[section] ?? [];
-  if (Array.isArray(entries)) return entries.map(Object);
+  if (Array.isArray(entries)) return entries.map(asFields);
   throw new Error(`${section} must be an array, as in a RabbitMQ or LavinMQ export`);
 }
 
