@@ -82,6 +82,18 @@ test.each(guides)('the examples in $path print what it shows', async ({ examples
   }
 });
 
+test('each curl command of the README has the effect that its comment states', async () => {
+  const [{ code }] = guides.find(({ path }) => path === 'README.md').examples;
+  await runShell(code.replace(`${ADDRESS}/v1/streams/orders`, `${server.url}/v1/streams/effects`));
+  const get = async (path) => (await fetch(`${server.url}/v1/streams/effects${path}`)).json();
+
+  expect(await get('')).toMatchObject({ settings: { max_age: '7D' } });
+  expect(await get('/messages?consumer=audit')).toMatchObject({ resolved: { offset: 1 } });
+  const { messages } = await get('/messages?from=1&wait=20');
+  const [{ timestamp, properties }] = messages;
+  expect(timestamp - properties?.ingested_at).toBeGreaterThanOrEqual(5_000);
+});
+
 const programs = guides.flatMap(({ path, examples }) =>
   examples
     .filter(({ language }) => language === 'ts')
