@@ -37,7 +37,8 @@ export function testLedgerOnLambda({ at, sh, env, emulator }) {
     const TableName = JSON.parse(readFileSync(at(PROJECT, 'outputs.json'))).ledger.Table;
     const client = new DynamoDBClient(ownerOf(emulator()));
     const { Items } = await client.send(new ScanCommand({ TableName }));
-    return Object.fromEntries(Items.map(({ model, balance }) => [model.S, Number(balance.N)]));
+    const rows = Items.filter(({ account }) => account.S === 'ada');
+    return Object.fromEntries(rows.map(({ model, balance }) => [model.S, Number(balance.N)]));
   }
 
   async function accountsOfStage() {
@@ -72,7 +73,9 @@ export function testLedgerOnLambda({ at, sh, env, emulator }) {
       const definitions = await run('npx varve export --stage ledger');
       await accounts.delete();
       await run(`npx varve apply --stage ledger -f - <<'END'\n${definitions}\nEND`);
-      await accounts.publish(entry('Deposited', 1));
+      // Ada's event gets an offset above the stored one, so only its `sourceId` can refuse it.
+      const others = [1, 2, 3].map((cents) => ({ ...entry('Deposited', cents), key: 'bob' }));
+      await accounts.publish([...others, entry('Deposited', 1)]);
       await soon(() => run('npx varve status --stage ledger')).toContain('rebuild balances under');
       expect(await balances()).toEqual({ balances: 75, 'balances-v2': 75 });
     },
