@@ -30,7 +30,7 @@ function writeProject(): void {
       join(project, name),
       text
         .replace('varve/client', resolve('lib/client/connect.ts'))
-        .replace('connect()', 'connect({ token: process.env.VARVE_TOKEN })'),
+        .replace('connect({', 'connect({ token: process.env.VARVE_TOKEN,'),
     );
   for (const [, name, text] of PAGES.matchAll(/^```\w+ title="(.+)"\n([\s\S]*?)^```/gm))
     save(name, text);
