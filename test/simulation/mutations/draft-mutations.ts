@@ -21,6 +21,7 @@ export const DRAFT_MUTATIONS: readonly Mutation[] = [
     DRAFT,
     'draft.base >= (segment?.first ?? 0)',
     'true',
+    'drafting-closely',
   ]),
   mutation('draft-keeps-dropped', 'keeps a draft of which some messages are dropped', [
     LIST,
@@ -41,6 +42,7 @@ export const DRAFT_MUTATIONS: readonly Mutation[] = [
     PACK,
     'draft.end > segment.end || ',
     '',
+    'drafting-closely',
   ]),
   mutation('draft-pack-whole', 'packs a whole draft although the piece starts inside it', [
     BUILD,

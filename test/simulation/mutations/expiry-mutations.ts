@@ -6,7 +6,7 @@ const CORE = 'lib/core/log/expiry.ts';
 const EXPIRE = 'lib/aws/expiry/expire-streams.ts';
 
 function mutation(name: string, what: string, patch: Patch): Mutation {
-  return { name, what, scenario: 'idling', seedsMax: 1_000, patches: [patch] };
+  return { name, what, scenario: 'race-idling', seedsMax: 1_000, patches: [patch] };
 }
 
 export const EXPIRY_MUTATIONS: readonly Mutation[] = [

@@ -1,4 +1,5 @@
 /** Drafts (PROTOCOL R38) are written, merged, lost and collected while segments are sealed, packed and trimmed. */
+import { spillWhile } from '../../../lib/aws/publish/spill-refs.ts';
 import { loadDrafts } from '../../../lib/aws/segments/draft-list.ts';
 import { draftSegment } from '../../../lib/aws/segments/draft-segment.ts';
 import { draftListKey } from '../../../lib/aws/shared/table-key.ts';
@@ -42,6 +43,18 @@ async function loseDrafts(stage: Stage): Promise<void> {
   });
 }
 
+/** Drafts keep up with the publishes, so they continue across the end of a segment without a gap. */
+async function draftEachPublish(stage: Stage): Promise<void> {
+  await writeUnnamed(stage);
+  await onStream(stage, async ({ context }, stream) => {
+    await spillWhile(context, stream, ({ refs }) => refs.length > 0);
+  });
+  await draft(stage);
+  if (stage.chance.percent(70)) return;
+  await seal(stage);
+  await packAnyway(stage);
+}
+
 const SETTINGS = {
   streams: 1,
   services: 4,
@@ -68,6 +81,16 @@ export const DRAFT_SCENARIOS: readonly Scenario[] = [
       { work: remove, clients: 1, rounds: 4 },
       { work: collect, clients: 1, rounds: 8 },
       { work: readPages, clients: 3, rounds: 6 },
+    ],
+  },
+  {
+    ...SETTINGS,
+    name: 'drafting-closely',
+    faults: { ...SETTINGS.faults, crash: 0 },
+    waitsForResponses: true,
+    cast: [
+      { work: draftEachPublish, clients: 1, rounds: 24 },
+      { work: readPages, clients: 1, rounds: 6 },
     ],
   },
   {

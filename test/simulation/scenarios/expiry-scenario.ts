@@ -70,6 +70,7 @@ async function calmly(stage, work) {
 async function begin(world, options) {
   const stage = Object.assign(new Cluster(world, options, createInstance), {
     oracle: { check: () => {} },
+    witness: createInstance(world.process('witness', { faults: CALM, skewMs: 0 })),
     /** By stream. */
     races: new Map<string, { keptMs: number; mayStay: boolean }>(),
     /** By the partition of a stream's tail. */
@@ -86,6 +87,13 @@ async function begin(world, options) {
 }
 
 const maintain = ({ store }) => store.maintenance.run(signal);
+
+/** Without a process that has run throughout, a new instance takes the pause for a stop, and deletes nothing. */
+async function passUptime(stage, ms: number) {
+  const { process, store } = stage.witness;
+  await stage.pause(ms);
+  await new Promise((resolve) => process.run(() => store.uptime.record().then(resolve)));
+}
 
 /** Runs `inner` just before the first request of `outer` that `isChosen`. */
 function interrupt(stage, { outer, inner, isChosen }) {
@@ -110,9 +118,9 @@ async function race(stage) {
     return await publish(components, stream);
   });
   if (result === undefined) return;
-  await stage.pause(STEP_MS);
+  await passUptime(stage, STEP_MS);
   await stage.call(maintain);
-  await stage.pause(AFTER_MS + STEP_MS);
+  await passUptime(stage, AFTER_MS + STEP_MS);
 
   async function rival({ components }) {
     const beganMs = stage.nowMs();
@@ -130,7 +138,7 @@ async function race(stage) {
     () => Promise.all([maintain, rival, maintain].map((work) => stage.call(work))),
   ];
   await orders[chance.below(orders.length)]();
-  await stage.pause(STEP_MS);
+  await passUptime(stage, STEP_MS);
   await stage.call(maintain);
 }
 
@@ -149,7 +157,7 @@ function finish(stage) {
   });
 }
 
-export const EXPIRY_SCENARIO = {
+const IDLING = {
   name: 'idling',
   // A race takes about a hundred requests, and few would get that far in a storm.
   faults: { ...STORM, unavailable: 0.3, lostRequest: 0.3, lostAnswer: 0.5, stall: 0.2, crash: 0.1 },
@@ -158,3 +166,14 @@ export const EXPIRY_SCENARIO = {
   // A second client's maintenance would mostly delete a stream before its race.
   cast: [{ work: race, clients: 1, rounds: 5 }],
 };
+
+export const EXPIRY_SCENARIOS = [
+  IDLING,
+  // A client that times out moves on before most races begin.
+  {
+    ...IDLING,
+    name: 'race-idling',
+    faults: { ...IDLING.faults, crash: 0 },
+    waitsForResponses: true,
+  },
+];

@@ -26,7 +26,7 @@ import { DELAY_SCENARIOS } from './delay-scenarios.ts';
 import { DOWNTIME_SCENARIO } from './downtime-scenario.ts';
 import { DRAFT_SCENARIOS } from './draft-scenarios.ts';
 import { ELECTION_SCENARIO } from './election-scenario.ts';
-import { EXPIRY_SCENARIO } from './expiry-scenario.ts';
+import { EXPIRY_SCENARIOS } from './expiry-scenario.ts';
 import { EXPRESS_SCENARIOS } from './express-scenarios.ts';
 import { GROUP_SCENARIOS } from './group-scenarios.ts';
 import { KEY_INDEX_SCENARIOS } from './key-index-scenarios.ts';
@@ -203,7 +203,7 @@ export const SCENARIOS: readonly Scenario[] = [
   REPLAY_SCENARIO,
   ...DRAFT_SCENARIOS,
   ...KEY_INDEX_SCENARIOS,
-  EXPIRY_SCENARIO,
+  ...EXPIRY_SCENARIOS,
   DOWNTIME_SCENARIO,
   PARTITION_CHANGE_SCENARIO,
   RESTORE_SCENARIO,
