@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { UploadTurns } from '../../lib/gateways/shared/upload-turns.ts';
+import { storesOr } from '../support/full-run.ts';
 import { createFetchApp } from '../support/http/fetch-app.ts';
 import { HOOK, pushing } from '../support/push/pushing.ts';
 import { codeOf, passSeconds, runningApi, send, startBroker } from './broker.ts';
@@ -26,7 +27,7 @@ async function start(api) {
   return { api, broker, ch, isNext };
 }
 
-describe.each(['embedded', 'aws'])('%s', (store) => {
+describe.each(storesOr('aws'))('%s', (store) => {
   test('AM19: the largest message is delayed, packed, received and dead-lettered', async () => {
     const { api, ch } = await start(runningApi({ store }));
     const largest = randomBytes(16 * MIB);

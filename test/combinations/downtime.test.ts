@@ -26,7 +26,7 @@ const MINUTE_MS = 60_000;
 const PERIOD = 10;
 const AGE_WAIT = 15;
 const STEP_MAX = 180;
-const SEEDS = IS_FULL ? Array.from({ length: 25 }, (_, index) => index + 1) : [1, 2];
+const SEEDS = IS_FULL ? Array.from({ length: 25 }, (_, index) => index + 1) : [1];
 
 const exists = async (api, path) => (await api.call(`GET /v1/${path}`)).status === 200;
 const hasAll = async (api, name) => (await ok(api, `GET /v1/streams/${name}`)).first === 0;

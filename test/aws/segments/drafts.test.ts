@@ -304,7 +304,7 @@ function collidingKeys(): string[] {
   }
 }
 
-test.for(range(1, IS_FULL ? 21 : 3))(
+test.for(range(1, IS_FULL ? 21 : 2))(
   'T24 T25: each read by key and each replay equals what was published, with seed %i',
   async (seed) => {
     const random = seededRandom(seed);

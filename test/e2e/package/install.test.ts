@@ -135,7 +135,7 @@ describe('from a tarball', () => {
   test('DV1 S25: examples/ledger starts its model after the first call has failed', () =>
     startLedgerAfterFailure({ at, sh, env }));
 
-  test.for(LEDGER_CHANGES.filter(({ key }) => IS_FULL || key === 'new'))(
+  test.for(LEDGER_CHANGES)(
     'O22: after $change and an event for $key, examples/ledger is exact or held',
     (one) => changeLedgerSource({ at, sh, env }, one),
   );

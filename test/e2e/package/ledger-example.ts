@@ -7,6 +7,7 @@ import process from 'node:process';
 import { expect, onTestFinished } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import { freePort } from '../../../scripts/local/emulator.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 
 const EXAMPLE = 'tarball/ledger';
 
@@ -135,9 +136,10 @@ function moveToPartitions(run, start) {
     sed -i.bak 's/varve.stream(/varve.superStream(/' ledger.ts`);
 }
 
-export const LEDGER_CHANGES = Object.keys(CHANGES).flatMap((change) =>
-  ['ada', 'new'].map((key) => ({ change, key })),
-);
+/** The projection property has every change on both stores, so CI takes two. */
+export const LEDGER_CHANGES = IS_FULL
+  ? Object.keys(CHANGES).flatMap((change) => ['ada', 'new'].map((key) => ({ change, key })))
+  : ['a restore', 'a move to partitions'].map((change) => ({ change, key: 'new' }));
 
 /** After the change and one more event, the model equals a plain read, or the group is held and says to rebuild. */
 export async function changeLedgerSource(project, { change, key }) {
