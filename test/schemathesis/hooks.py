@@ -26,9 +26,9 @@ STREAMS = ["orders", "press/1", "ä 🜁"]
 PUBLISHER = "press-1"
 CONSUMER = "audit"
 CONSUMER_OPTIONS = ("commit", "generation", "track", "from_default")
-DELAYS = {"delay_ms", "deliver_at"}
-PUBLISHER_OPTIONS = {"publisher", "publishing_id", "epoch"}
-NUMERIC_PARAMETERS = {"limit", "max_bytes", "wait", "commit", "generation", "start_after", "from", "delay_ms", "publishing_id", "epoch"}
+DELAYS = {"delay", "delay_ms", "deliver_at"}
+PUBLISHER_OPTIONS = {"publisher", "publishing_id", "epoch", "copied", "keep_duplicates"}
+NUMERIC_PARAMETERS = {"limit", "max_bytes", "wait", "commit", "generation", "start_after", "from", "delay_ms", "publishing_id", "epoch", "skip_through"}
 NAME_BYTES_MAX = 255
 MESSAGES = "application/vnd.varve.messages"
 PUBLISH = "POST /v1/streams/{stream}/messages"
@@ -127,6 +127,9 @@ def before_call(_context, case, _kwargs):
         if isinstance(case.body, (dict, list)):
             case.body = with_written_integers(case.body)
         keep_durations_in_range(case.body)
+        if "Varve-Source-Id" in (case.headers or {}):
+            # It is opaque, so its schema has no pattern.
+            case.headers["Varve-Source-Id"] = "0" * 32
         keep_together(case)
         settle_what_is_claimed(case, claim)
     else:
@@ -590,6 +593,9 @@ def name_publishes_whole(case):
     query = case.query
     is_envelope = case.media_type == "application/json" and isinstance(case.body, dict)
     envelope = case.body if is_envelope else {}
+    for place in (query, envelope):
+        # It needs a request without messages.
+        place.pop("skip_through", None)
     for member in set(query) & set(envelope):
         del envelope[member]
     for item in envelope.get("messages", []):
@@ -629,7 +635,11 @@ def give_one_kind_of_key(case, messages):
 
 def delay_once(asked):
     """A delay is given once, and a time is none further away than ten years."""
-    if "delay_ms" in asked:
+    if "delay" in asked:
+        asked["delay"] = "1m"
+        asked.pop("delay_ms", None)
+        asked.pop("deliver_at", None)
+    elif "delay_ms" in asked:
         asked.pop("deliver_at", None)
     elif "deliver_at" in asked:
         asked["deliver_at"] = "2033-01-01T00:00:00Z"
