@@ -34,8 +34,8 @@ async function deploy({ bucket, table }, outdir) {
   await buildFunctions({ outdir });
   let instances = 0;
   const start = (name) => {
-    const copy = join(outdir, `${name}-${instances++}.js`);
-    copyFileSync(join(outdir, `${name}.js`), copy);
+    const copy = join(outdir, `${name}-${instances++}.cjs`);
+    copyFileSync(join(outdir, `${name}.cjs`), copy);
     return createRequire(import.meta.url)(copy).handler;
   };
   return {
