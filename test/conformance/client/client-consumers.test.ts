@@ -1,4 +1,5 @@
 /** Client library consumers: storing offsets, resuming and reprocessing. */
+import { setTimeout } from 'node:timers/promises';
 import { describe, expect } from 'vitest';
 import type { Message } from '../../../lib/client/message.ts';
 import type { Page } from '../../../lib/client/page.ts';
@@ -130,10 +131,13 @@ describe('a consuming loop', () => {
     const ending = new AbortController();
     const pages = clientOf(api).consume({ ...AUDIT, fromDefault: 'next', signal: ending.signal });
     const waiting = nextPage(pages);
-    await publishEach(api, 2);
-    // The loop may have started after those messages, in which case it needs another.
-    await publishEach(api, 1);
-    expect((await waiting).length).toBeGreaterThan(0);
+    // Behind a URL, the first read can start after any number of publishes.
+    let page: number[] | undefined;
+    while (page === undefined) {
+      await publishEach(api, 1);
+      page = await Promise.race([waiting, setTimeout(50)]);
+    }
+    expect(page.length).toBeGreaterThan(0);
 
     const last = pages.next();
     ending.abort(new Error('enough'));
