@@ -20,7 +20,7 @@ export class UptimeTable {
     return decodeUptime(this.#load.get()?.['uptime']);
   }
 
-  /** For the writer, which is told of any new downtime before a write that depends on it. */
+  /** For the writer, which receives new downtime before any write that depends on it. */
   current(): Uptime {
     const record = this.#latest ?? this.load() ?? { seenMs: 0, downtimes: [] };
     return { ...record, skewMs: 0, isStopped: false, foundMs: 0 };

@@ -9,7 +9,7 @@ import { CODE, clientError, StreamError } from './codec/protocol.ts';
 import { authorizedStream, type ConnectionContext, type Request, validName } from './context.ts';
 
 const OFFSET_TYPE = { none: 0, first: 1, last: 2, next: 3, offset: 4, timestamp: 5 };
-/** What a consumer's first write counts as unprocessed input, which bounds the writes of a client that invents names. */
+/** A consumer's first write counts as this much unprocessed input, which limits a client that keeps using new names. */
 const WRITE_BYTES = 32 * 1024;
 
 export const LENIENT_START = { onGap: 'continue', onFuture: 'clamp' } as const;

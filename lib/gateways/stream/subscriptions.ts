@@ -23,7 +23,7 @@ const UPDATE_MS_MAX = 60_000;
 interface Source {
   readonly id: number;
   readonly stream: StreamName;
-  /** Of the Deliver command. */
+  /** The version of the Deliver command. */
   readonly version: number;
   /** Starts where the Subscribe command asked. */
   readonly following: Following;

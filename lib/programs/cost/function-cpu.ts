@@ -4,12 +4,12 @@
  */
 
 export const CPU_MS = {
-  /** Of a request to a warm instance, without its store calls. */
+  /** One request to a warm instance, excluding its store calls. */
   request: 4,
   /** Mostly in the SDK and Node's HTTP client. */
   storeCall: 1.4,
   init: { api: 200, other: 140 },
-  /** What an instance's first invocation takes more than a later one, for compilation and handshakes. */
+  /** The extra time of an instance's first invocation, for compilation and handshakes. */
   firstInvocation: { api: 100, other: 140 },
 } as const;
 
@@ -23,7 +23,7 @@ export function elapsedMs(cpuMs: number, memoryMb: number): number {
   return cpuMs / Math.min(memoryMb / CORE_MB, 1);
 }
 
-/** What computing adds to the duration of a request. */
+/** The part of a request's duration that is due to CPU time. */
 export function computingMs(storeCalls: number, memoryMb: number): number {
   return elapsedMs(CPU_MS.request + storeCalls * CPU_MS.storeCall, memoryMb);
 }
