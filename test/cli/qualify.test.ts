@@ -42,8 +42,12 @@ test("cold starts come from Lambda's report lines", async () => {
   }));
   events.push({ message: 'REPORT RequestId: b\tDuration: 1.50 ms\tBilled Duration: 2 ms\t\n' });
   await tryWith(measurements(figures).coldStarts, JSON.stringify({ events }));
-  expect(figures.slice(0, 3)).toMatchObject([
-    { measured: 181, samples: 3 },
+  expect(figures).toMatchObject([
+    ...['api', 'deliver', 'maintain', 'push'].map((name) => ({
+      figure: `cold start of ${name}, median ms`,
+      measured: 181,
+      samples: 3,
+    })),
     { figure: expect.stringContaining('first request'), measured: 3.1, samples: 3 },
     { figure: expect.stringContaining('later requests'), measured: 1.5, samples: 1 },
   ]);

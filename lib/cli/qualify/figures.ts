@@ -150,17 +150,16 @@ function requestFigures(reports: readonly Report[]): Figure[] {
 
 async function coldStarts(context: TrialContext): Promise<Figure[]> {
   const figures: Figure[] = [];
-  let hasInit = false;
+  let requests: Figure[] = [];
   for (const name of FUNCTIONS) {
     const reports = await reportsOf(context, name);
     const inits = reports.flatMap((one) => one.initMs ?? []);
-    hasInit ||= inits.length > 0;
     const assumed = initMs(name === 'api' ? name : 'other');
     figures.push(figureOf(`cold start of ${name}, median ms`, median(inits), assumed));
     // The other functions run for as long as they have work.
-    if (name === 'api') figures.push(...requestFigures(reports));
+    if (name === 'api') requests = requestFigures(reports);
   }
-  if (hasInit) return figures;
+  if (figures.some(({ samples }) => samples)) return [...figures, ...requests];
   throw new Skipped('the logs report no Init Duration');
 }
 
