@@ -93,7 +93,7 @@ describe('the packed client', () => {
     const folder = temporaryFolder();
     project = folder.path;
     await run('npm', ['pack', '--silent', '--pack-destination', project], ROOT);
-    const guide = readFileSync(join(ROOT, 'docs/client.md'), 'utf8');
+    const guide = readFileSync(join(ROOT, 'docs/reference/client-rules.md'), 'utf8');
     const manifest = {
       ...JSON.parse(/### Jest.*?```json(.*?)```/s.exec(guide)[1]),
       dependencies: { ...RUNTIMES, varve: `file:varve-${VERSION}.tgz` },
