@@ -53,7 +53,7 @@ const DISUSE = {
       await ok(api, 'PUT /v1/queues/q', { expires: `${PERIOD}m` });
       await publish(api, 'queues/q');
     },
-    use: ({ api }) => ok(api, 'POST /v1/queues/q/get', {}),
+    use: ({ api }) => api.call('POST /v1/queues/q/get', { body: {} }),
     isKept: ({ api }) => exists(api, 'queues/q'),
   },
   inactive_after: {
@@ -196,9 +196,11 @@ class History {
   }
 
   async use() {
-    for (const [name, { use, isKept }] of this.deadlines)
+    for (const [name, { use, isKept }] of this.deadlines) {
       if (await isKept(this.host)) await use(this.host);
-      else this.gone.add(name);
+      // After a wrong clock, a description can still show an overdue queue, which the use then ends.
+      if (this.idle >= PERIOD && !(await isKept(this.host))) this.gone.add(name);
+    }
     this.idle = 0;
   }
 
