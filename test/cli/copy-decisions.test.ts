@@ -84,9 +84,10 @@ describe.for(['embedded', 'aws'])('%s', (store) => {
       for (const destination of ['b', 'c'])
         expect(await varve(`copy a ${destination}`)).toEqual({
           code: 0,
-          err: '',
+          err: expect.stringMatching(/both deduplicate by x-deduplication-header.*--deduplicate/),
           out: '5 copied, at offset 5 of 5',
         });
+      expect(await varve('copy a b')).toMatchObject({ code: 0, err: '' });
       await client.stream('b').publish([valued('v'), valued('w')]);
       expect([await texts('a'), await texts('b'), await texts('c-0')]).toEqual([
         '12vvv',

@@ -164,6 +164,52 @@ test('CP2: a batch that is too large for only one partition is split', async () 
   expect([(await all('skewed-0')).length, (await all('skewed-1')).length]).toEqual([147, 2]);
 });
 
+const sameValue = (text) => ({ text, headers: { 'x-deduplication-header': 'v' } });
+
+test('CP5: a destination that gains deduplication during a run skips nothing', async () => {
+  await client.stream('judged').declare({ deduplication: { cacheSize: 1 } });
+  for (const message of [
+    sameValue('a'),
+    { text: 'b', headers: { 'x-deduplication-header': 'w' } },
+    sameValue('c'),
+  ])
+    await client.stream('judged').publish(message);
+  onPublish(async (input, init) => {
+    await client.stream('gaining').update({ deduplication: { cacheSize: 100 } });
+    return realFetch(input, init);
+  });
+  expect(await varve('copy judged gaining --create')).toMatchObject({ code: 0, err: '' });
+  expect(await texts('gaining')).toBe('abc');
+});
+
+test.for([
+  ['deduplicates', { deduplication: { cacheSize: 100 } }, 'a', /counts them as copied/],
+  ['does not deduplicate', {}, 'ab', /^$/],
+])(
+  'CP7: after a lost response, it says whether a destination that %s may have skipped messages',
+  async ([kind, settings, stored, warning]) => {
+    const name = kind.replaceAll(' ', '-');
+    await client.stream(`to-${name}`).declare(settings);
+    await client.stream(name).publish([...'ab'].map(sameValue), { create: true });
+    onPublish(async (input, init) => {
+      await realFetch(input, init);
+      throw new TypeError('fetch failed');
+    });
+    const { code, err } = await varve(`copy ${name} to-${name}`);
+    expect([code, await texts(`to-${name}`)]).toEqual([0, stored]);
+    expect(err).toMatch(warning);
+  },
+);
+
+test('CP7: a run that fails still counts the duplicates that were skipped', async () => {
+  await client.stream('strict').declare({ deduplication: { cacheSize: 100 } });
+  const refused = { text: 'c', headers: { 'x-deduplication-header': 'w', 'x-cache-ttl': 'soon' } };
+  await client.stream('lax').publish([sameValue('a'), sameValue('b'), refused], { create: true });
+  const { code, err } = await varve('copy lax strict');
+  expect([code, await texts('strict')]).toEqual([1, 'a']);
+  expect(err).toMatch(/skipped 1 duplicate.*offset 2 was refused/s);
+});
+
 test('CP3: it suggests no --from that would double messages', async () => {
   const messages = [...'aabb'].map((routingKey, n) => ({
     text: `${n}`,

@@ -5,6 +5,7 @@ import type { SuperStream } from '../../client/super-stream.ts';
 import { quote } from '../../core/quote.ts';
 import { MESSAGES_PER_REQUEST_MAX } from '../../wire/request-limits.ts';
 import { type Line, LineError, type Totals, Upload } from '../shared/upload.ts';
+import { destinationHeaders } from './deduplication.ts';
 import { type Destination, loadRecords } from './destination.ts';
 import { isOlderServer, requireAllStored, warnOfLostHeaders } from './older-destination.ts';
 import { latestRecord, type Records, storedBelow } from './progress.ts';
@@ -126,12 +127,19 @@ export class CopyWriter {
     const { attempt, copyId } = this.#options;
     let wasSent = false;
     let isStored = false;
+    /** How many lines were sent in a request whose result is unknown. */
+    let unanswered = 0;
     // If only some partitions refuse, the rest is sent alone. Refused as a whole, it is then split by the upload.
     const sendMissing = async (): Promise<boolean> => {
       await this.#requireProgress();
       if (wasSent) this.#records = (await loadRecords(this.#destination, copyId, true)).records;
       wasSent = true;
-      return await this.#publish(this.#missing(lines));
+      const missing = this.#missing(lines);
+      if (missing.length < unanswered) await this.#warnOfUncounted();
+      unanswered = missing.length;
+      const isComplete = await this.#publish(missing);
+      unanswered = 0;
+      return isComplete;
     };
     while (!isStored) isStored = await attempt(sendMissing);
     const last = lines.at(-1);
@@ -177,6 +185,15 @@ export class CopyWriter {
       this.#countDuplicates(partitions);
       return false;
     }
+  }
+
+  /** Only a publish's response tells which of its messages were duplicates. */
+  async #warnOfUncounted(): Promise<void> {
+    const { keepsDuplicates, warn } = this.#options;
+    if (keepsDuplicates || (await destinationHeaders(this.#destination)).length === 0) return;
+    warn(
+      'a response of the destination was lost; if it skipped duplicates in that request, the summary counts them as copied',
+    );
   }
 
   #countDuplicates(results: readonly { readonly duplicates: number }[]): void {

@@ -11,15 +11,33 @@ export function deduplicationHeader({
   return isSet ? String(value.header) : undefined;
 }
 
-/** Whether the source has already judged the values by which the destination could skip a message. */
-export async function isJudgedBySource(
-  source: StreamInfo,
-  { client, partitions }: Destination,
-): Promise<boolean> {
-  const header = deduplicationHeader(source);
-  if (header === undefined) return false;
-  const headers = await loadEach(partitions, undefined, async ({ stream }) =>
+/** The header of each partition that deduplicates. */
+export function destinationHeaders({ client, partitions }: Destination): Promise<string[]> {
+  return loadEach(partitions, undefined, async ({ stream }) =>
     deduplicationHeader(await client.stream(stream).describe()),
   );
-  return headers.every((one) => one === header);
+}
+
+export interface DeduplicationPlan {
+  /** The destination's deduplication must skip no message. */
+  readonly keepsDuplicates: boolean;
+  /** For a new copy. */
+  readonly warning?: string;
+}
+
+/** A source that deduplicates has already decided which messages with the same value belong in it. */
+export async function planDeduplication(
+  source: StreamInfo,
+  destination: Destination,
+): Promise<DeduplicationPlan> {
+  const header = deduplicationHeader(source);
+  if (header === undefined) return { keepsDuplicates: false };
+  const headers = await destinationHeaders(destination);
+  // The destination may gain deduplication during the run.
+  if (headers.length === 0) return { keepsDuplicates: true };
+  if (headers.some((one) => one !== header)) return { keepsDuplicates: false };
+  return {
+    keepsDuplicates: true,
+    warning: `the source and the destination both deduplicate by ${header}, so the destination skips no message of this copy; to remove duplicates, copy to an empty destination with --deduplicate`,
+  };
 }

@@ -20,7 +20,7 @@ export function isOlderServer(error: unknown): boolean {
   return field === 'copied' || field === 'keep_duplicates' || field === 'skip_through';
 }
 
-/** Throws if the destination's deduplication could skip a line. A policy can set it at any time. */
+/** Throws if the destination's deduplication could skip a line. It can be set at any time. */
 export async function requireAllStored(
   destination: Destination,
   lines: readonly Line[],

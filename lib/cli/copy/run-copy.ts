@@ -3,6 +3,7 @@ import type { Stream, StreamInfo } from '../../client/connect.ts';
 import type { Message } from '../../client/message.ts';
 import { lasting, RETRY_DEFAULTS, type Retrying, retried } from '../../client/retry.ts';
 import { systemTimer } from '../../client/timer.ts';
+import { plural } from '../../core/plural.ts';
 import { quote } from '../../core/quote.ts';
 import { isRelativeStart } from '../../wire/relative-start.ts';
 import { UsageError } from '../shared/arguments.ts';
@@ -10,7 +11,7 @@ import type { Context } from '../shared/context.ts';
 import { batchesOf, earlierSources } from './copied-message.ts';
 import { holdWarning, otherCopyWarning } from './copy-warnings.ts';
 import { CopyWriter } from './copy-writer.ts';
-import { isJudgedBySource } from './deduplication.ts';
+import { type DeduplicationPlan, planDeduplication } from './deduplication.ts';
 import {
   type Destination,
   type DestinationOptions,
@@ -64,12 +65,12 @@ interface CopyPlan {
 
 /** Yields after each page. */
 export async function* runCopy(request: CopyRequest): AsyncGenerator<CopyProgress> {
-  const { source, target, selection, signal, follow = false } = request;
+  const { source, target, signal, follow = false } = request;
   const limited = retryingOf(target.context, RETRY_DEFAULTS.attempts);
   const retrying = follow ? lasting(limited, signal) : limited;
   const stream = sourceOf(request, retrying.policy.attempts);
   const plan = await planCopy(stream, request);
-  const { copyId, destination, records, keepsDuplicates, from } = plan;
+  const { copyId, destination, records, keepsDuplicates } = plan;
   const warnings = new Set<string>();
   const warn = (message: string): void => {
     if (!warnings.has(message)) source.context.warn(`warning: ${message}`);
@@ -83,6 +84,30 @@ export async function* runCopy(request: CopyRequest): AsyncGenerator<CopyProgres
     warn,
     attempt: (work) => retried(retrying, signal, work),
   });
+  try {
+    yield* copyPages(stream, { request, plan, writer });
+  } catch (error) {
+    // No summary follows a failure, and the next run counts only its own.
+    const { duplicates } = writer.totals;
+    const isFailure = !(follow && signal.aborted);
+    if (isFailure && duplicates > 0)
+      warn(`the destination has skipped ${plural(duplicates, 'duplicate')}`);
+    throw error;
+  }
+}
+
+interface CopyRun {
+  readonly request: CopyRequest;
+  readonly plan: CopyPlan;
+  readonly writer: CopyWriter;
+}
+
+async function* copyPages(
+  stream: Stream,
+  { request, plan, writer }: CopyRun,
+): AsyncGenerator<CopyProgress> {
+  const { source, target, selection, signal, follow = false } = request;
+  const { copyId, destination, records, from } = plan;
   const explain = (error: unknown): never => explainDestination(error, target.context);
   let isStartMoving =
     selection.newest !== undefined || isRelativeStart(String(selection.from ?? 'first'), false);
@@ -155,15 +180,20 @@ async function planCopy(stream: Stream, request: CopyRequest): Promise<CopyPlan>
       throw new UsageError(
         'cannot copy a stream onto itself or a restored backup of it; name another destination, or add --to-url or --super-stream',
       );
-    const keepsDuplicates = !request.deduplicate && (await isJudgedBySource(info, destination));
+    const deduplication: DeduplicationPlan = request.deduplicate
+      ? { keepsDuplicates: false }
+      : await planDeduplication(info, destination);
     const loaded = await loadRecords(destination, copyId, request.assumeNew);
-    return { destination, keepsDuplicates, ...loaded };
+    return { destination, deduplication, ...loaded };
   }).catch((error) => explainDestination(error, target.context));
-  const { destination, records, publishers, keepsDuplicates } = found;
+  const { destination, records, publishers, deduplication } = found;
+  const { keepsDuplicates } = deduplication;
+  const isNew = !records.some(Boolean);
   const start = await startOf(stream, { info, records, selection });
   const warnings = [
     start.from > info.next ? await checkStart(stream, start.from, request) : undefined,
-    records.some(Boolean) ? undefined : otherCopyWarning(publishers, info, selection),
+    isNew ? otherCopyWarning(publishers, info, selection) : undefined,
+    isNew ? deduplication.warning : undefined,
     await holdWarning(stream, info),
   ].filter((warning) => warning !== undefined);
   return { copyId, destination, records, keepsDuplicates, warnings, ...start };
