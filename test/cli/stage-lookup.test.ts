@@ -35,3 +35,10 @@ test.each([
 
   expect([...origins]).toEqual([ENDPOINT]);
 });
+
+test('deploy warns that --url does not choose where it deploys', async () => {
+  expect(await runCli(`deploy --print-stages --url ${ENDPOINT}`)).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/--url.*AWS_ENDPOINT_URL/),
+  });
+});

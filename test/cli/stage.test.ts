@@ -2,7 +2,7 @@
 
 import timers from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { accountChecks } from '../../lib/cli/stage/account-checks.ts';
+import { accountChecks, tableChecks } from '../../lib/cli/stage/account-checks.ts';
 import { functionChecks } from '../../lib/cli/stage/function-checks.ts';
 import { removeStage } from '../../lib/cli/stage/remove-stage.ts';
 import { denied, fakeStage, xml } from './fake-account.ts';
@@ -132,21 +132,32 @@ test.each([
 const byName = async (checks) =>
   Object.fromEntries((await Array.fromAsync(checks)).map((found) => [found.name, found]));
 
-test('DR1: without permission to check the backups, the table says so and passes', async () => {
+function checkTable(backupsResponse) {
   const WarmThroughput = { ReadUnitsPerSecond: 12_000, WriteUnitsPerSecond: 4_000 };
   const stage = fakeStage((action) => {
-    if (action === 'DescribeContinuousBackups') return denied();
+    if (action === 'DescribeContinuousBackups') return backupsResponse();
     if (action === 'DescribeTable') return { Table: { TableStatus: 'ACTIVE', WarmThroughput } };
     return { Configuration: { Environment: { Variables: {} } } };
   });
-  vi.spyOn(stage.account.s3, 'send').mockResolvedValue();
-  // The SDK's client does not use fetch, so the layout's check must not start.
-  let found: unknown;
-  for await (found of accountChecks(stage)) if (found.name === 'table') break;
-  expect(found).toMatchObject({
-    status: 'passed',
-    detail: expect.stringMatching(/backups were not checked.*dynamodb:DescribeContinuousBackups/),
-  });
+  return tableChecks(stage, async () => stage.name);
+}
+
+test('DR1: without permission to check the backups, the table says so and passes', async () => {
+  expect(await checkTable(denied)).toMatchObject([
+    {
+      name: 'table',
+      status: 'passed',
+      detail: expect.stringMatching(/backups were not checked.*dynamodb:DescribeContinuousBackups/),
+    },
+  ]);
+});
+
+test('DR1: after any other error, the check of the backups is not run', async () => {
+  const invalid = () => new Response('<Code>ValidationException</Code>', { status: 400 });
+  expect(await checkTable(invalid)).toMatchObject([
+    { name: 'table', status: 'passed' },
+    { name: 'backups', status: 'not_run' },
+  ]);
 });
 
 test("DR1: it names the bucket that stopped a rollback, and another tool's stack that holds it", async () => {

@@ -48,6 +48,10 @@ export function addDeploy(program: Command, context: Context): void {
       ),
     )
     .action(async (options: DeployOptions) => {
+      if (context.options.url)
+        context.warn(
+          'warning: deploy ignores --url, and uses the account of your AWS credentials; for an emulator, set AWS_ENDPOINT_URL',
+        );
       if (options.printStages) return context.write(readFileSync(DEFAULT_STAGES));
       await deploy(options);
       if (options.package && process.exitCode === 0) context.warn(quotaAdvice('push_invocations'));

@@ -60,7 +60,10 @@ export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, bool
 }
 
 /** The permission for the backups is optional, because a pipeline may accept no check that was not run. */
-async function tableChecks(stage: Stage, serving: () => Promise<string>): Promise<Finding[]> {
+export async function tableChecks(
+  stage: Stage,
+  serving: () => Promise<string>,
+): Promise<Finding[]> {
   const found = await check('table', async () => table(stage, await serving()));
   let isDenied = false;
   const recovery = await check('backups', async () =>
