@@ -14,8 +14,9 @@ const HOSTS = {
     const onCall = (handler) => Object.assign(push, { handler });
     return run({ components, pass: (ms) => clock.run(ms), onCall, kind });
   },
-  async fleet({ run }, kind) {
-    const stage = createStage(1);
+  async fleet({ run, isCpuBound }, kind) {
+    // The benchmark has these figures with CPU time.
+    const stage = createStage(1, isCpuBound ? { callMs: 0 } : {});
     const figures = await stage.run(run(hostOf(stage, kind)));
     expect(stage.figures()).toMatchObject({ 'denied calls': 0, 'logged errors': 0 });
     return figures;

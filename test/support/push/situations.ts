@@ -102,6 +102,8 @@ function refusedAhead({ bad, size, afterMs = 0, seconds, settings }) {
   return {
     name: `${bad} refused, and 50 follow after ${afterMs / SECOND} s, in batches of ${size}${settings ? `, with ${Object.keys(settings)}` : ''}`,
     limits: { seconds: [0, seconds], dead: [0, 0] },
+    /** Hundreds of calls go by, whose time depends on `push_memory_mb` as much as on the rules. */
+    isCpuBound: bad > 1,
     async run(host) {
       const target = await start({ ...host, settings }, size, ([first]) =>
         first < bad ? 503 : 200,
