@@ -53,7 +53,10 @@ const DISUSE = {
       await ok(api, 'PUT /v1/queues/q', { expires: `${PERIOD}m` });
       await publish(api, 'queues/q');
     },
-    use: ({ api }) => api.call('POST /v1/queues/q/get', { body: {} }),
+    async use({ api }) {
+      const { status } = await api.call('POST /v1/queues/q/get', { body: {} });
+      expect(status).toBe((await exists(api, 'queues/q')) ? 200 : 404);
+    },
     isKept: ({ api }) => exists(api, 'queues/q'),
   },
   inactive_after: {

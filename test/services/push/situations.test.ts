@@ -15,7 +15,7 @@ const HOSTS = {
     return run({ components, pass: (ms) => clock.run(ms), onCall, kind });
   },
   async fleet({ run, isCpuBound }, kind) {
-    // The benchmark has these figures with CPU time.
+    // The limits judge the rules alone. The benchmark has a group's figures with CPU time.
     const stage = createStage(1, isCpuBound ? { callMs: 0 } : {});
     const figures = await stage.run(run(hostOf(stage, kind)));
     expect(stage.figures()).toMatchObject({ 'denied calls': 0, 'logged errors': 0 });
