@@ -87,7 +87,8 @@ describe.for(['embedded', 'aws'])('%s', (store) => {
           err: expect.stringMatching(/both deduplicate by x-deduplication-header.*--deduplicate/),
           out: '5 copied, at offset 5 of 5',
         });
-      expect(await varve('copy a b')).toMatchObject({ code: 0, err: '' });
+      // An earlier release may have started the copy, with the other rule.
+      expect((await varve('copy a b')).err).toContain('keeps duplicates');
       await client.stream('b').publish([valued('v'), valued('w')]);
       expect([await texts('a'), await texts('b'), await texts('c-0')]).toEqual([
         '12vvv',

@@ -1,4 +1,5 @@
 /** `varve copy` against real servers. Faults are injected around `fetch`. */
+import { EventEmitter } from 'node:events';
 import { afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { copyIdOf } from '../../lib/cli/copy/progress.ts';
 import { requireOrigin } from '../../lib/cli/copy/source.ts';
@@ -185,12 +186,14 @@ test('CP5: a destination that gains deduplication during a run skips nothing', a
 test.for([
   ['deduplicates', { deduplication: { cacheSize: 100 } }, 'a', /counts them as copied/],
   ['does not deduplicate', {}, 'ab', /^$/],
+  ['keeps duplicates', { deduplication: { cacheSize: 100 } }, 'ab', /^.*keeps duplicates.*\n$/],
 ])(
   'CP7: after a lost response, it says whether a destination that %s may have skipped messages',
   async ([kind, settings, stored, warning]) => {
     const name = kind.replaceAll(' ', '-');
     await client.stream(`to-${name}`).declare(settings);
     await client.stream(name).publish([...'ab'].map(sameValue), { create: true });
+    if (kind === 'keeps duplicates') await client.stream(name).update(settings);
     onPublish(async (input, init) => {
       await realFetch(input, init);
       throw new TypeError('fetch failed');
@@ -208,7 +211,37 @@ test('CP7: a run that fails still counts the duplicates that were skipped', asyn
   const { code, err } = await varve('copy lax strict');
   expect([code, await texts('strict')]).toEqual([1, 'a']);
   expect(err).toMatch(/skipped 1 duplicate.*offset 2 was refused/s);
+  expect(err).not.toContain('may have');
 });
+
+test.for([
+  ['', 1, ''],
+  [' --follow', 0, '1 copied, 1 skipped by the destination as a duplicate, at offset 2 of 3'],
+])(
+  'CP7: a copy%s that is interrupted within a page reports its counts, and its unanswered request',
+  async ([flag, code, out]) => {
+    const name = `interrupted${code}`;
+    const messages = [...'abc'].map((text) => ({ ...sameValue(text), key: 'k' }));
+    await client.stream(name).publish(messages, { create: true });
+    // With partitions, the last message of a page has a request of its own.
+    await client.superStream(name).declare({ partitions: 2, deduplication: { cacheSize: 100 } });
+    const signals = new EventEmitter();
+    onPublish((...first) => {
+      onPublish(async (...second) => {
+        await realFetch(...second);
+        signals.emit('SIGINT');
+        throw new TypeError('fetch failed');
+      });
+      return realFetch(...first);
+    });
+    const result = await runCli(`copy ${name} ${name} --super-stream --url ${url}${flag}`, {
+      signals,
+    });
+    expect(result).toMatchObject({ code, out });
+    expect(result.err).toContain('may have stored or skipped 1 further message');
+    expect(result.err.includes('has skipped 1 duplicate')).toBe(code === 1);
+  },
+);
 
 test('CP3: it suggests no --from that would double messages', async () => {
   const messages = [...'aabb'].map((routingKey, n) => ({

@@ -1,4 +1,5 @@
 /** Runs the `varve` command in this process, with its own streams and environment. */
+import { EventEmitter } from 'node:events';
 import { PassThrough, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { run } from '../../lib/cli/program.ts';
@@ -6,7 +7,14 @@ import { run } from '../../lib/cli/program.ts';
 /** `command` is an array, or a string that is split at spaces. `input` is a list of chunks. */
 export async function runCli(
   command,
-  { env = {}, input = [], isTTY = false, isOutputTTY = false, isInputTTY = false } = {},
+  {
+    env = {},
+    input = [],
+    isTTY = false,
+    isOutputTTY = false,
+    isInputTTY = false,
+    signals = new EventEmitter(),
+  } = {},
 ) {
   const [stdout, stderr] = [isOutputTTY, isTTY].map((is) =>
     Object.assign(new PassThrough(), { isTTY: is }),
@@ -19,7 +27,7 @@ export async function runCli(
     stdout,
     stderr,
     env,
-    on() {},
+    on: (name, listener) => signals.on(name, listener),
     cwd: () => import.meta.dirname,
   });
   stdout.end();

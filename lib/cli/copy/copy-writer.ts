@@ -35,12 +35,29 @@ interface LatestRecord {
   readonly epoch: number;
 }
 
+interface PartitionResult {
+  readonly duplicates: number;
+}
+
+/** The results of the other partitions, if one refused the content of its messages. */
+function partialResults(error: unknown): readonly PartitionResult[] | undefined {
+  if (!(error instanceof ClientError && CONTENT_CODES.includes(error.code))) return undefined;
+  const { partitions } = error.details;
+  return Array.isArray(partitions) ? partitions : undefined;
+}
+
+function isRefusal(error: unknown): boolean {
+  return error instanceof ClientError && error.sideEffects === 'none';
+}
+
 export class CopyWriter {
   readonly #destination: Destination;
   readonly #options: WriterOptions;
   readonly #upload = new Upload((lines) => this.#send(lines), MESSAGES_PER_REQUEST_MAX);
   #records: Records;
   #duplicates = 0;
+  #unanswered = 0;
+  #next = 0;
   #latest: LatestRecord;
   #publisher = '';
   /** The destination has refused a parameter of copies. */
@@ -66,7 +83,19 @@ export class CopyWriter {
 
   get totals(): Totals {
     const { totals } = this.#upload;
-    return { ...totals, stored: totals.stored - this.#duplicates, duplicates: this.#duplicates };
+    // A batch that only some partitions have taken counts for its duplicates, but not yet as stored.
+    const stored = Math.max(totals.stored - this.#duplicates, 0);
+    return { ...totals, stored, duplicates: this.#duplicates };
+  }
+
+  /** How many messages were in the last request, if its result is unknown. */
+  get unanswered(): number {
+    return this.#unanswered;
+  }
+
+  /** The source offset after the last message that this run has written, or 0. */
+  get next(): number {
+    return this.#next;
   }
 
   async write(batch: readonly Line[], publisher: string): Promise<void> {
@@ -127,23 +156,20 @@ export class CopyWriter {
     const { attempt, copyId } = this.#options;
     let wasSent = false;
     let isStored = false;
-    /** How many lines were sent in a request whose result is unknown. */
-    let unanswered = 0;
     // If only some partitions refuse, the rest is sent alone. Refused as a whole, it is then split by the upload.
     const sendMissing = async (): Promise<boolean> => {
       await this.#requireProgress();
       if (wasSent) this.#records = (await loadRecords(this.#destination, copyId, true)).records;
       wasSent = true;
       const missing = this.#missing(lines);
-      if (missing.length < unanswered) await this.#warnOfUncounted();
-      unanswered = missing.length;
-      const isComplete = await this.#publish(missing);
-      unanswered = 0;
-      return isComplete;
+      if (missing.length < this.#unanswered) await this.#warnOfUncounted();
+      this.#unanswered = 0;
+      return await this.#publish(missing);
     };
     while (!isStored) isStored = await attempt(sendMissing);
     const last = lines.at(-1);
     if (last) {
+      this.#next = last.number + 1;
       const partition = this.#destination.partitionOf(last);
       this.#latest = {
         ...this.#latest,
@@ -179,9 +205,11 @@ export class CopyWriter {
         this.#isOlder = true;
         return await this.#publish(lines);
       }
-      if (!(error instanceof ClientError && CONTENT_CODES.includes(error.code))) throw error;
-      const { partitions } = error.details;
-      if (!Array.isArray(partitions)) throw error;
+      const partitions = partialResults(error);
+      if (partitions === undefined) {
+        this.#unanswered = isRefusal(error) ? 0 : lines.length;
+        throw error;
+      }
       this.#countDuplicates(partitions);
       return false;
     }
@@ -196,7 +224,7 @@ export class CopyWriter {
     );
   }
 
-  #countDuplicates(results: readonly { readonly duplicates: number }[]): void {
+  #countDuplicates(results: readonly PartitionResult[]): void {
     for (const { duplicates } of results) this.#duplicates += duplicates || 0;
   }
 

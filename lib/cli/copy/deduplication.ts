@@ -21,7 +21,6 @@ export function destinationHeaders({ client, partitions }: Destination): Promise
 export interface DeduplicationPlan {
   /** The destination's deduplication must skip no message. */
   readonly keepsDuplicates: boolean;
-  /** For a new copy. */
   readonly warning?: string;
 }
 
@@ -38,6 +37,6 @@ export async function planDeduplication(
   if (headers.some((one) => one !== header)) return { keepsDuplicates: false };
   return {
     keepsDuplicates: true,
-    warning: `the source and the destination both deduplicate by ${header}, so the destination skips no message of this copy; to remove duplicates, copy to an empty destination with --deduplicate`,
+    warning: `the source and the destination both deduplicate by ${header}, so this copy keeps duplicates; to let the destination skip those that are not yet copied, add --deduplicate`,
   };
 }

@@ -60,10 +60,11 @@ interface CopyPlan {
   readonly keepsDuplicates: boolean;
   readonly origin: Origin;
   readonly from: number;
+  readonly sourceNext: number;
   readonly warnings: readonly string[];
 }
 
-/** Yields after each page. */
+/** Yields after each page, and when a following copy is interrupted. */
 export async function* runCopy(request: CopyRequest): AsyncGenerator<CopyProgress> {
   const { source, target, signal, follow = false } = request;
   const limited = retryingOf(target.context, RETRY_DEFAULTS.attempts);
@@ -84,16 +85,40 @@ export async function* runCopy(request: CopyRequest): AsyncGenerator<CopyProgres
     warn,
     attempt: (work) => retried(retrying, signal, work),
   });
+  let position: Position = { next: plan.from, end: plan.sourceNext };
   try {
-    yield* copyPages(stream, { request, plan, writer });
+    for await (position of copyPages(stream, { request, plan, writer }))
+      yield progressOf(writer, position);
   } catch (error) {
+    if (writer.unanswered > 0)
+      warn(
+        `the destination may have stored or skipped ${plural(writer.unanswered, 'further message')}, which no run counts; another run stores none twice`,
+      );
+    if (follow && signal.aborted) {
+      yield progressOf(writer, position);
+      return;
+    }
     // No summary follows a failure, and the next run counts only its own.
     const { duplicates } = writer.totals;
-    const isFailure = !(follow && signal.aborted);
-    if (isFailure && duplicates > 0)
-      warn(`the destination has skipped ${plural(duplicates, 'duplicate')}`);
+    if (duplicates > 0) warn(`the destination has skipped ${plural(duplicates, 'duplicate')}`);
     throw error;
   }
+}
+
+/** The source's offsets after the last complete page. */
+interface Position {
+  readonly next: number;
+  readonly end: number;
+}
+
+function progressOf(writer: CopyWriter, { next, end }: Position): CopyProgress {
+  const { stored: copied, duplicates } = writer.totals;
+  return {
+    copied,
+    duplicates,
+    next: Math.max(next, writer.next),
+    source_next: Math.max(end, writer.next),
+  };
 }
 
 interface CopyRun {
@@ -105,7 +130,7 @@ interface CopyRun {
 async function* copyPages(
   stream: Stream,
   { request, plan, writer }: CopyRun,
-): AsyncGenerator<CopyProgress> {
+): AsyncGenerator<Position> {
   const { source, target, selection, signal, follow = false } = request;
   const { copyId, destination, records, from } = plan;
   const explain = (error: unknown): never => explainDestination(error, target.context);
@@ -131,8 +156,7 @@ async function* copyPages(
         `until a message is copied, another run may start later; to fix the start, use --from ${from}`,
       );
     isStartMoving = false;
-    const { stored: copied, duplicates } = writer.totals;
-    yield { copied, duplicates, next: page.next, source_next: end };
+    yield { next: page.next, end };
   }
 }
 
@@ -193,10 +217,18 @@ async function planCopy(stream: Stream, request: CopyRequest): Promise<CopyPlan>
   const warnings = [
     start.from > info.next ? await checkStart(stream, start.from, request) : undefined,
     isNew ? otherCopyWarning(publishers, info, selection) : undefined,
-    isNew ? deduplication.warning : undefined,
+    deduplication.warning,
     await holdWarning(stream, info),
   ].filter((warning) => warning !== undefined);
-  return { copyId, destination, records, keepsDuplicates, warnings, ...start };
+  return {
+    copyId,
+    destination,
+    records,
+    keepsDuplicates,
+    warnings,
+    sourceNext: info.next,
+    ...start,
+  };
 }
 
 interface StartInput {
