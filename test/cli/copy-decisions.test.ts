@@ -88,7 +88,10 @@ describe.for(['embedded', 'aws'])('%s', (store) => {
           out: '5 copied, at offset 5 of 5',
         });
       // An earlier release may have started the copy, with the other rule.
-      expect((await varve('copy a b')).err).toContain('keeps duplicates');
+      expect(await varve('copy a b')).toMatchObject({
+        code: 0,
+        err: expect.stringContaining('keeps duplicates'),
+      });
       await client.stream('b').publish([valued('v'), valued('w')]);
       expect([await texts('a'), await texts('b'), await texts('c-0')]).toEqual([
         '12vvv',
