@@ -14,6 +14,7 @@ import { openReadOnly, pragma } from '../../lib/embedded/sqlite/database.ts';
 import { runCli } from '../support/cli.ts';
 import { runScript } from '../support/run-script.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
+import { waitForSweep } from '../support/wait-for-sweep.ts';
 import { fixturePath, readFixture } from '../upgrade/fixture-file.ts';
 
 const command = (...args) => runScript(['lib/cli/varve.ts', ...args]).result;
@@ -32,9 +33,7 @@ async function serverWithFiles(count) {
     async () =>
       (await Array.fromAsync(stream.segments())).filter(({ state }) => state === 'packed').length,
   ).toBe(count);
-  // Until the sweeper has removed their rows, packed messages are readable without their files.
-  using database = openReadOnly(join(server.data, 'varve.db'));
-  await eventually(() => database.prepare('SELECT count(*) AS n FROM removal').get().n).toBe(0);
+  await waitForSweep(server.data);
   return { ...server, varve, stream };
 }
 

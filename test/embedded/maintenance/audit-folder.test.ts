@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { openFolder } from '../../../lib/embedded/embedded-store.ts';
 import { openFolderAudit } from '../../../lib/embedded/maintenance/audit-folder.ts';
 import { FolderError } from '../../../lib/embedded/sqlite/folder-error.ts';
@@ -21,6 +21,7 @@ import { createSystemClock } from '../../../lib/process/system-clock.ts';
 import { append, createStream, publish, STREAM_ID } from '../../contract/contract-steps.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { waitForSweep } from '../../support/wait-for-sweep.ts';
 
 const clock = createSystemClock();
 const NEVER = new AbortController().signal;
@@ -44,19 +45,9 @@ async function prepareFolder(): Promise<string> {
   await createStream(store, { segment_max_bytes: 2_000 });
   for (let n = 0; n < 5; n++) await publish(store, append(batchOfSize(10, 100)));
   await store.maintenance.run(NEVER);
-  await vi.waitFor(() => expect(runs(folder)).toBe(1), { timeout: 10_000 });
+  await waitForSweep(folder);
   await store.close();
   return folder;
-}
-
-/** The runs of packed segments are removed in the background. */
-function runs(folder: string): unknown {
-  const database = new DatabaseSync(join(folder, 'varve.db'), { readOnly: true });
-  try {
-    return database.prepare('SELECT count(*) AS runs FROM run').get()?.['runs'];
-  } finally {
-    database.close();
-  }
 }
 
 async function audit(folder: string) {

@@ -127,3 +127,20 @@ test('O16: a file removed by a concurrent drop is not reported as lost', () => {
   expect(read(7).map(({ base }) => base)).toEqual([7, 8, 9]);
   parts.close();
 });
+
+test('LR10: a damaged block is withheld, and its messages are read from rows not yet swept', () => {
+  using folder = temporaryFolder();
+  const parts = openPackedStore(folder.path);
+  parts.create({ segment_max_bytes: 600_000 });
+  parts.publish([1, 2, 3, 4], 200_000);
+  parts.packAll();
+  const { chunks } = parts.reader;
+  const range = { streamId: S_ID, first: at(0), from: at(0), end: at(3), bytesMax: 1e9 };
+  expect(chunks.blocks(range)).toMatchObject([{ base: 0, count: 3 }]);
+
+  flip(20)(parts.files.pathOf({ stream: 1, first: 0, end: 3 }));
+
+  expect(chunks.blocks(range)).toEqual([]);
+  expect(chunks.read(range).map(({ base }) => base)).toEqual([0, 1, 2]);
+  parts.close();
+});

@@ -9,6 +9,7 @@ import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { bearer, requireTokens } from '../../support/tokens.ts';
 import { createUrlApi } from '../../support/url-api.ts';
+import { waitForSweep } from '../../support/wait-for-sweep.ts';
 
 const BLOCKS = `${MESSAGES_TYPE}; blocks=zstd`;
 
@@ -149,6 +150,7 @@ test('LR10: a damaged block is a server error and is not sent', async ({ onTestF
   const store = await openEmbedded();
   onTestFinished(store.close);
   await prepare(store, 's');
+  await waitForSweep(store.folder);
   const [name] = globSync('segments/*/*', { cwd: store.folder });
   const file = readFileSync(join(store.folder, name));
   file[40] ^= 1;
