@@ -6,7 +6,6 @@
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { deleteAfterMs } from '../../core/log/expiry.ts';
 import type { StreamId } from '../../core/log/ids.ts';
-import { type Ulid, ulidTimeMs } from '../../format/ulid.ts';
 import type { Maintenance, WorkReport } from '../../ports/maintenance.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { applyChangedLimit, evictConsumers } from '../consumers/evict-consumers.ts';
@@ -15,19 +14,15 @@ import { EXPIRIES_PER_BATCH, ExpiryBatch } from '../expiry/expire-streams.ts';
 import { scheduleExpiry } from '../expiry/record-activity.ts';
 import { flushExpress } from '../express/flush-express.ts';
 import { advanceHorizon } from '../publish/fence-ulid.ts';
-import { collectObjects } from '../segments/collect-objects.ts';
 import { draftSegment } from '../segments/draft-segment.ts';
 import { indexKeys } from '../segments/index-keys.ts';
 import { maintainSegments, type SegmentMaintenance } from '../segments/maintain-segments.ts';
-import { removeDropped } from '../segments/remove-dropped.ts';
-import { removePacked } from '../segments/remove-packed.ts';
+import { removeUnneeded } from '../segments/remove-unneeded.ts';
 import { hexValue, numberValue } from '../shared/attribute.ts';
 import { tailKey } from '../shared/table-key.ts';
 import { GRACE_MS, horizonAt } from '../streams/horizon.ts';
-import { firstRefs } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { sweepSuperStream } from '../super-streams/remove-super-stream.ts';
-import { auditSample } from './audit-sample.ts';
 import { type DueItem, type DueKind, deleteDue, findDue, laterMs, putDue } from './due-work.ts';
 import { MarkerSweep } from './sweep-markers.ts';
 import { dueTombstones, sweepTombstone } from './sweep-streams.ts';
@@ -346,36 +341,6 @@ async function expireCancelled(
   await advanceHorizon(table, stream, horizonAt(nowMs - GRACE_MS));
   const now = await streams.load(stream.name);
   return now !== undefined && now.tail.cancelled.length > 0 ? { againMs: laterMs(nowMs) } : {};
-}
-
-/** Deletes the metadata of dropped and packed chunks, then their objects and any orphans. */
-async function removeUnneeded(context: AwsContext, stream: CachedStream): Promise<WorkDone> {
-  const nowMs = context.clock.nowMs();
-  await removeDropped(context, stream);
-  const { end } = await removePacked(context, stream);
-  await collectObjects(context, stream, {
-    horizon: horizonAt(nowMs - GRACE_MS),
-    chunksUpTo: await lastUnneeded(context, stream, end),
-  });
-  await auditSample(context, stream);
-  return {};
-}
-
-/**
- * Bounds the listing, which costs a request per 1,000 objects. Unneeded chunks are older than the
- * first remaining ones, within a margin for clock skew and slow commits.
- */
-async function lastUnneeded(
-  { table, clock }: AwsContext,
-  { tail: { streamId, refs } }: CachedStream,
-  packedEnd: number,
-): Promise<Ulid> {
-  const agedMs = clock.nowMs() - GRACE_MS;
-  const indexed = await firstRefs(table, streamId, packedEnd);
-  const left = indexed.length > 0 ? indexed : refs;
-  if (left.length === 0) return horizonAt(agedMs);
-  const mintedMs = Math.max(...left.map(({ ulid }) => ulidTimeMs(ulid)));
-  return horizonAt(Math.min(agedMs, mintedMs + GRACE_MS));
 }
 
 /**
