@@ -73,6 +73,11 @@ Resources:
               # A policy that gives queues a TTL schedules their expiry.
               - *wake
               - *push
+              # Shares the work that a run cannot finish.
+              - &assist
+                Effect: Allow
+                Action: lambda:InvokeFunction
+                Resource: !Sub 'arn:${AWS::Partition}:lambda:${AWS::Region}:${AWS::AccountId}:function:varve-${sls:stage}-assist'
               - Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource:
@@ -93,10 +98,31 @@ Resources:
               - *bucket
               - *items
               - *push
+              - *assist
               - Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource:
                   - !Sub 'arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/varve-${sls:stage}-deliver:*'
+
+  AssistRole:
+    Type: AWS::IAM::Role
+    Properties:
+      AssumeRolePolicyDocument: *lambda
+      Policies:
+        - PolicyName: assist
+          PolicyDocument:
+            Version: '2012-10-17'
+            Statement:
+              - Effect: Allow
+                Action: [s3:GetObject, s3:PutObject, s3:DeleteObject]
+                Resource: !Sub '${Bucket.Arn}/*'
+              - *bucket
+              - *items
+              - *push
+              - Effect: Allow
+                Action: [logs:CreateLogStream, logs:PutLogEvents]
+                Resource:
+                  - !Sub 'arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/varve-${sls:stage}-assist:*'
 
   PushRole:
     Type: AWS::IAM::Role

@@ -60,11 +60,14 @@ const PACKED_RETENTION_MS_MIN = 3_600_000;
 /** The packer overlaps so many GETs that it waits only for the CPU (docs/internals/benchmarks.md). */
 const PACK_MS_PER_OBJECT = 1.3;
 const PACK_MS_PER_PUBLISH = 0.04;
+/** `assist` has the same memory, so maintenance costs the same in either function. */
+const MAINTAIN_MEMORY_MB = 1_769;
 /** As in infra/alarms.yml and infra/functions.yml. The metrics of drops, deaths and late pushes normally have no data and are free. */
 export const STAGE = {
   alarms: 15,
   metrics: 6,
-  maintainMemoryMb: 1_769,
+  maintainMemoryMb: MAINTAIN_MEMORY_MB,
+  assistMemoryMb: MAINTAIN_MEMORY_MB,
   deliverMemoryMb: 512,
   pushMemoryMb: PUSH_MEMORY_MB,
 } as const;

@@ -161,12 +161,14 @@ test.each([
 test('the model matches the deployment templates', () => {
   const alarms = readSource('infra/alarms.yml').text;
   const setting = (file, pattern) => pattern.exec(readSource(`infra/${file}`).text)[1];
+  const assistMemory = setting('functions.yml', /^assist:.*?memorySize: \S+\.(\w+)\}/ms);
 
   expect(STAGE).toEqual({
     alarms: alarms.match(/AWS::CloudWatch::Alarm/g).length,
     metrics: new Set(alarms.match(/(?<=^ {10}MetricName: )(?!Dropped|Dead|Push)\w+/gm)).size,
     pushMemoryMb: Number(setting('stages.yml', /push_memory_mb: ([0-9]+)/)),
     maintainMemoryMb: Number(setting('stages.yml', /maintain_memory_mb: ([0-9]+)/)),
+    assistMemoryMb: Number(setting('stages.yml', new RegExp(` ${assistMemory}: ([0-9]+)`))),
     deliverMemoryMb: Number(setting('functions.yml', /^deliver:.*?memorySize: ([0-9]+)/ms)),
   });
   expect(FLAG_DEFAULTS['undelete-days']).toBe(setting('stages.yml', /undelete_days: ([0-9]+)/));
