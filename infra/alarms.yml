@@ -51,6 +51,18 @@ Resources:
           MetricName: Faults
           MetricValue: '1'
 
+  # The caller logs an error if assist crashes or times out, and includes its totals and lateness in its own summary.
+  FaultsAssist:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: AssistLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-assist
+      FilterPattern: '{ $.level = "error" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: Faults
+          MetricValue: '1'
+
   FaultsPush:
     Type: AWS::Logs::MetricFilter
     DependsOn: PushLogGroup
@@ -168,6 +180,17 @@ Resources:
           MetricName: DroppedMessages
           MetricValue: $.count
 
+  DroppedAssist:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: AssistLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-assist
+      FilterPattern: '{ $.event = "messages_dropped" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DroppedMessages
+          MetricValue: $.count
+
   DroppedPush:
     Type: AWS::Logs::MetricFilter
     DependsOn: PushLogGroup
@@ -206,6 +229,17 @@ Resources:
     DependsOn: MaintainLogGroup
     Properties:
       LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      FilterPattern: '{ $.event = "messages_dead" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DeadMessages
+          MetricValue: $.count
+
+  DeadAssist:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: AssistLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-assist
       FilterPattern: '{ $.event = "messages_dead" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}

@@ -25,7 +25,8 @@ disabled: *disabled
                     ["...", { "stat": "p99" }] ] } },
                 { "type": "metric", "x": 16, "y": 0, "width": 8, "height": 6, "properties": {
                   "title": "Concurrent instances", "region": "${AWS::Region}", "stat": "Maximum", "period": 60, "metrics": [
-                    ["AWS/Lambda", "ConcurrentExecutions", "FunctionName", "varve-${sls:stage}-api"] ] } },
+                    ["AWS/Lambda", "ConcurrentExecutions", "FunctionName", "varve-${sls:stage}-api"],
+                    ["...", "varve-${sls:stage}-assist"] ] } },
                 { "type": "metric", "x": 0, "y": 6, "width": 8, "height": 6, "properties": {
                   "title": "Table: units", "region": "${AWS::Region}", "stat": "Sum", "period": 60, "metrics": [
                     ["AWS/DynamoDB", "ConsumedWriteCapacityUnits", "TableName", "${ServingTable}"],
@@ -41,7 +42,8 @@ disabled: *disabled
                     ["AWS/Lambda", "Errors", "FunctionName", "varve-${sls:stage}-maintain"],
                     ["...", "varve-${sls:stage}-api"],
                     ["...", "varve-${sls:stage}-push"],
-                    ["...", "varve-${sls:stage}-deliver"] ] } },
+                    ["...", "varve-${sls:stage}-deliver"],
+                    ["...", "varve-${sls:stage}-assist"] ] } },
                 { "type": "metric", "x": 16, "y": 6, "width": 8, "height": 6, "properties": {
                   "title": "Overdue, ms", "region": "${AWS::Region}", "stat": "Maximum", "period": 60, "metrics": [
                     ["Varve/${sls:stage}", "OverdueMs"],

@@ -2,7 +2,7 @@
 
 default:
   memory_mb: 1024
-  # One whole core, because CPU time limits packing.
+  # One whole core, because CPU time limits packing. Also the memory of assist.
   maintain_memory_mb: 1769
   function_wait_max: 5s
   function_follow_max: 55s

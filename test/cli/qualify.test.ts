@@ -6,7 +6,7 @@ import { increase, measurements } from '../../lib/cli/qualify/figures.ts';
 import { chooseInvocations, redact } from '../../lib/cli/qualify/qualify.ts';
 import { SCOPED_ROLE, scopedApiFor, scopedRole } from '../../lib/cli/qualify/scoped-role.ts';
 import { runTrial } from '../../lib/cli/qualify/trial.ts';
-import { ALARM, notTried } from '../../lib/cli/qualify/trials.ts';
+import { ALARM, ASSIST, notTried } from '../../lib/cli/qualify/trials.ts';
 import { Target } from '../../lib/programs/smoke/target.ts';
 import { denied, ENDPOINT, fakeStage, xml } from './fake-account.ts';
 
@@ -35,6 +35,19 @@ test('DR4: an alarm that never fires fails', async () => {
   });
 });
 
+test.for([
+  ['passed', ' s', '{"done":0,"failed":0,"overdueMs":0}', 200],
+  ['failed', '"failed":1', '{"done":0,"failed":1,"overdueMs":0}', 200],
+  ['failed', 'no table', '{"errorType":"Error","errorMessage":"no table"}', 200],
+  ['failed', 'does not exist', '<Code>ResourceNotFoundException</Code>', 404],
+  ['not_run', 'lambda:InvokeFunction', '<Code>AccessDenied</Code>', 403],
+])('DR4: the call of assist is %s with "%s"', async ([status, detail, body, code]) => {
+  expect(await tryWith(ASSIST, body, code)).toMatchObject({
+    status,
+    detail: expect.stringContaining(detail),
+  });
+});
+
 test("cold starts come from Lambda's report lines", async () => {
   const figures = [];
   const events = [900, 181.25, 95].map((ms) => ({
@@ -50,6 +63,7 @@ test("cold starts come from Lambda's report lines", async () => {
     })),
     { figure: expect.stringContaining('first request'), measured: 3.1, samples: 3 },
     { figure: expect.stringContaining('later requests'), measured: 1.5, samples: 1 },
+    { figure: 'cold start of assist, median ms', measured: 181, samples: 3 },
   ]);
 });
 

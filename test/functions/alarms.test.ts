@@ -99,6 +99,15 @@ async function startStage(environment = {}) {
   return Object.assign(stage, { invoke, request });
 }
 
+test.for([
+  ['Faults', { level: 'error', event: 'maintenance_failed' }, 1],
+  ['DroppedMessages', { level: 'warn', event: 'messages_dropped', count: 3 }, 3],
+  ['DeadMessages', { level: 'warn', event: 'messages_dead', count: 2 }, 2],
+])('MO1: %s counts a line of every function once', ([metric, line, value]) => {
+  for (const name of Object.keys(infra('functions')))
+    expect(valuesOf(metric, [{ ...line, function: name }]), name).toMatchObject([{ value }]);
+});
+
 describe('the alarms', { timeout: 60_000 }, () => {
   test('MO1 MO2: each has a metric in an incident, and those of a handler name its group or queue', async () => {
     await using hook = createServer((_, response) => response.writeHead(500).end()).listen(

@@ -9,7 +9,7 @@ import {
   STORE_LATENCY,
 } from '../../programs/cost/store-latency.ts';
 import { type Page, publish, Skipped } from '../../programs/smoke/checks.ts';
-import { FUNCTIONS } from '../stage/stage.ts';
+import { REQUIRED_FUNCTIONS } from '../stage/stage.ts';
 import { echoes, pushToEcho, type Trial, type TrialContext, until } from './trial.ts';
 
 export interface Figure {
@@ -148,19 +148,25 @@ function requestFigures(reports: readonly Report[]): Figure[] {
   ];
 }
 
+function coldStartOf(name: string, reports: readonly Report[]): Figure {
+  const inits = reports.flatMap((one) => one.initMs ?? []);
+  const assumed = initMs(name === 'api' ? name : 'other');
+  return figureOf(`cold start of ${name}, median ms`, median(inits), assumed);
+}
+
 async function coldStarts(context: TrialContext): Promise<Figure[]> {
   const figures: Figure[] = [];
   let requests: Figure[] = [];
-  for (const name of FUNCTIONS) {
+  for (const name of REQUIRED_FUNCTIONS) {
     const reports = await reportsOf(context, name);
-    const inits = reports.flatMap((one) => one.initMs ?? []);
-    const assumed = initMs(name === 'api' ? name : 'other');
-    figures.push(figureOf(`cold start of ${name}, median ms`, median(inits), assumed));
+    figures.push(coldStartOf(name, reports));
     // The other functions run for as long as they have work.
     if (name === 'api') requests = requestFigures(reports);
   }
-  if (figures.some(({ samples }) => samples)) return [...figures, ...requests];
-  throw new Skipped('the logs report no Init Duration');
+  if (!figures.some(({ samples }) => samples))
+    throw new Skipped('the logs report no Init Duration');
+  // Programs may read the report's figures by position, so a new one goes last.
+  return [...figures, ...requests, coldStartOf('assist', await reportsOf(context, 'assist'))];
 }
 
 /** Trials that add to `figures`. */

@@ -38,7 +38,16 @@ import {
 } from './disposable-stage.ts';
 import { type Figure, measurements } from './figures.ts';
 import { retryingThrottles, runTrial, type Trial } from './trial.ts';
-import { ALARM, AUDIT, LONG_TRIALS, notTried, REQUEST_TRIALS, rollback, TRIALS } from './trials.ts';
+import {
+  ALARM,
+  ASSIST,
+  AUDIT,
+  LONG_TRIALS,
+  notTried,
+  REQUEST_TRIALS,
+  rollback,
+  TRIALS,
+} from './trials.ts';
 
 export interface QualifyOptions {
   readonly like?: string;
@@ -196,7 +205,7 @@ class Qualification {
     };
     const { publishing, reading, wakeUps, coldStarts } = measurements(this.figures);
     this.#step('measuring the idle stage');
-    await inTurn(publishing, reading, wakeUps);
+    await inTurn(publishing, reading, wakeUps, ASSIST);
     this.#step(`trying the features, which takes about ${isLong ? 'ten' : 'three'} minutes`);
     for (const { name } of isLong ? [] : LONG_TRIALS) this.#add(name, notRun('needs --long'));
     await Promise.all([

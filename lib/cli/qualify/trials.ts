@@ -9,12 +9,16 @@ import { paginateListObjectsV2 } from '@aws-sdk/client-s3';
 import { connect } from '../../client/connect.ts';
 import { collect } from '../../health/loading.ts';
 import { expectEqual, type Page, publish, Skipped, texts } from '../../programs/smoke/checks.ts';
+import { asFields } from '../../wire/fields.ts';
 import { node24 } from '../shared/tools.ts';
 import { settledStatus } from '../stage/remove-stage.ts';
 import type { Finding } from '../stage/stage.ts';
 import { type Files, stackError, submit, templateOf } from './disposable-stage.ts';
 import { SCOPED_ROLE } from './scoped-role.ts';
 import { echoes, pushToEcho, type Trial, type TrialContext, until } from './trial.ts';
+
+/** Longer than the five minutes by which this machine's clock can differ from AWS's and still sign requests. */
+const ASSIST_JOB_MS = 6 * 60_000;
 
 const logOf = (name: string) => `see the report's errors, and the throttles and role of ${name}`;
 const range = (length: number) => Array.from({ length }, (_, index) => index);
@@ -269,6 +273,20 @@ export const LONG_TRIALS: readonly Trial[] = [
     },
   },
 ];
+
+/** A light stage never calls `assist`. A job without tasks still reads the table and the bucket with its role. */
+export const ASSIST: Trial = {
+  name: 'call of assist',
+  hint: logOf('assist'),
+  async run({ stage }) {
+    const name = `${stage.name}-assist`;
+    const job = { job: 'maintenance', sequences: [], until_ms: Date.now() + ASSIST_JOB_MS };
+    const result = await stage.account.invoke(name, job);
+    if (result === undefined) throw new Error(`${name} does not exist`);
+    const { done, failed } = asFields(result);
+    if (done !== 0 || failed !== 0) throw new Error(`${name} returned ${JSON.stringify(result)}`);
+  },
+};
 
 /** The dead letter of the push trial raises it. */
 export const ALARM: Trial = {

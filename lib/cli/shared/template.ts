@@ -55,7 +55,7 @@ const DURATION = { AllowedPattern: '[0-9]+(ms|s)' };
 /** The stage settings that become parameters, named in PascalCase. */
 const PARAMETERS: Record<string, Fields> = {
   memory_mb: count('Memory of the API function', memoryRange('memory_mb')),
-  maintain_memory_mb: count('Memory of maintain', memoryRange('maintain_memory_mb')),
+  maintain_memory_mb: count('Memory of maintain and assist', memoryRange('maintain_memory_mb')),
   function_wait_max: text('Longest long poll, at most 20s', DURATION),
   function_follow_max: text('Longest event stream, at most 55s', DURATION),
   log_days: count('Log retention', { MinValue: 1 }),
@@ -72,7 +72,7 @@ const PARAMETERS: Record<string, Fields> = {
   ),
   push_allow: listOf('Private CIDR ranges that push may call', '[0-9a-fA-F.:]+(/[0-9]{1,3})?'),
   push_hosts: listOf('The only hosts that push may call', '(\\*\\.)?[\\w-]+(\\.[\\w-]+)*'),
-  push_invocations: text('Concurrency of push; use 2 with a Lambda quota of 10', {
+  push_invocations: text('Limits push and assist; use 2 with a Lambda quota of 10', {
     AllowedPattern: INVOCATIONS_PATTERN.source,
   }),
   push_memory_mb: count('Memory of push', memoryRange('push_memory_mb')),

@@ -19,6 +19,7 @@ import {
   notRun,
   type Outcome,
   passed,
+  REQUIRED_FUNCTIONS,
   type Stage,
   warning,
 } from './stage.ts';
@@ -33,7 +34,9 @@ const RESTORE = 'see "Restore" in docs/restore.md';
 export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, boolean> {
   yield check('concurrency', () => concurrency(stage.account));
   yield check('function URLs', () => functionUrls(stage));
-  const found = FUNCTIONS.map((name) => stage.find(`${stage.name}-${name}`).catch(() => 'unknown'));
+  const found = REQUIRED_FUNCTIONS.map((name) =>
+    stage.find(`${stage.name}-${name}`).catch(() => 'unknown'),
+  );
   const isDeployed = (await Promise.all(found)).some(Boolean);
   yield check('stack', () => stack(stage, isDeployed));
   if (!isDeployed) {
@@ -98,7 +101,7 @@ export async function concurrency(account: Account): Promise<Outcome> {
   const detail = `Lambda allows ${free} unreserved concurrent executions in ${account.region}`;
   if (free >= CONCURRENCY_MIN) return passed(detail);
   return warning(
-    `${detail}, so waiting readers and push calls can block publishing`,
+    `${detail}, so a backlog of scheduled work, waiting readers and push calls can block publishing`,
     `raise "Concurrent executions" to at least ${CONCURRENCY_MIN} in Service Quotas, and until then lower the stage setting push_invocations to ${invocationsForQuota(free)} (the parameter PushInvocations in CDK or a template)`,
   );
 }

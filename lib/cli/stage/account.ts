@@ -60,6 +60,14 @@ export class Account {
     return text && JSON.parse(text);
   }
 
+  /** Waits for the function's result. If the function fails, the result describes its error. */
+  async invoke(name: string, event: object): Promise<unknown> {
+    const path = `/2015-03-31/functions/${encodeURIComponent(name)}/invocations`;
+    const request = { method: 'POST', body: JSON.stringify(event) };
+    const text = await this.#send('lambda:InvokeFunction', path, request);
+    return text && JSON.parse(text);
+  }
+
   async apiGateway<Result>(path: string): Promise<Result | undefined> {
     const text = await this.#send('apigateway:GET', path, {});
     return text && JSON.parse(text);

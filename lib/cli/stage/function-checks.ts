@@ -2,17 +2,18 @@
 import {
   check,
   type Finding,
-  FUNCTIONS,
   failed,
   notRun,
   type Outcome,
   passed,
   REPAIR,
+  REQUIRED_FUNCTIONS,
   type Stage,
   warning,
 } from './stage.ts';
 
 const RECREATE = `create it again: ${REPAIR}`;
+export const WITHOUT_ASSIST = passed('this stage does not use assist, which came with 0.7.0');
 
 /** A stack that enables the function exports `output`. */
 const OPTIONAL_FUNCTIONS = [
@@ -21,7 +22,7 @@ const OPTIONAL_FUNCTIONS = [
 ];
 
 export async function* functionChecks(stage: Stage): AsyncGenerator<Finding> {
-  for (const name of FUNCTIONS)
+  for (const name of REQUIRED_FUNCTIONS)
     yield check(`function ${name}`, () => runnable(stage, `${stage.name}-${name}`, RECREATE));
   for (const { name, output, checkAccess } of OPTIONAL_FUNCTIONS)
     yield check(`function ${name}`, async () => {
@@ -31,6 +32,19 @@ export async function* functionChecks(stage: Stage): AsyncGenerator<Finding> {
       const outcome = await runnable(stage, fullName, RECREATE);
       return outcome.status === 'passed' ? checkAccess(stage, fullName) : outcome;
     });
+  yield check('function assist', () => assist(stage));
+}
+
+/** A reserved concurrency of 0 is how an operator turns the function off. */
+async function assist(stage: Stage): Promise<Outcome> {
+  if (!(await stage.usesAssist())) return WITHOUT_ASSIST;
+  const name = `${stage.name}-assist`;
+  const isStopped = (await stage.find(name))?.Concurrency?.ReservedConcurrentExecutions === 0;
+  if (!isStopped) return runnable(stage, name, RECREATE);
+  return warning(
+    `${name} has a reserved concurrency of 0, so maintain and deliver clear a backlog alone`,
+    `unless you intend that, run ${startCommand(stage, name)}`,
+  );
 }
 
 export async function runnable(stage: Stage, name: string, ifMissing: string): Promise<Outcome> {
@@ -43,10 +57,11 @@ export async function runnable(stage: Stage, name: string, ifMissing: string): P
       'fix that cause, and update the function',
     );
   if (found.Concurrency?.ReservedConcurrentExecutions !== 0) return passed(`${name} exists`);
-  return failed(
-    `${name} has a reserved concurrency of 0`,
-    `aws lambda delete-function-concurrency --function-name '${name}' --region ${stage.account.region}`,
-  );
+  return failed(`${name} has a reserved concurrency of 0`, startCommand(stage, name));
+}
+
+function startCommand({ account }: Stage, name: string): string {
+  return `aws lambda delete-function-concurrency --function-name '${name}' --region ${account.region}`;
 }
 
 async function isExported(stage: Stage, output: string): Promise<boolean> {

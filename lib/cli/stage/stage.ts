@@ -49,7 +49,11 @@ export function tally(findings: readonly Finding[]) {
 
 /** Deploying again is not enough, because CloudFormation compares templates and not resources. */
 export const REPAIR = 'see "Repair a stage" in docs/stage.md';
-export const FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
+/** A stage of any release has these, and cannot work without them. */
+export const REQUIRED_FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
+/** Every stage of this version has these. */
+export const FUNCTIONS = [...REQUIRED_FUNCTIONS, 'assist'] as const;
+export const ASSIST_CALLERS = ['deliver', 'maintain'] as const;
 
 interface DeployedFunction {
   readonly Configuration: {
@@ -188,6 +192,16 @@ export class Stage {
     const { Environment } = (await this.require(`${this.name}-api`)).Configuration;
     if (!Environment?.Variables) throw new Error(`cannot read the environment of ${this.name}-api`);
     return Environment.Variables[name];
+  }
+
+  /** False for a stage of a release before 0.7.0. It asks the callers, because `assist` itself may have been deleted. */
+  async usesAssist(): Promise<boolean> {
+    for (const caller of ASSIST_CALLERS) {
+      const found = await this.find(`${this.name}-${caller}`);
+      const variables = found?.Configuration.Environment?.Variables;
+      if (variables) return Boolean(variables['VARVE_ASSIST_FUNCTION']);
+    }
+    return (await this.find(`${this.name}-assist`)) !== undefined;
   }
 
   async url(

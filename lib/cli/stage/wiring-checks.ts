@@ -5,16 +5,17 @@ import { connect } from '../../client/connect.ts';
 import { parseTarget } from '../../core/push/parse-target.ts';
 import { checkFunction, matches } from '../../http/push/allowed-targets.ts';
 import { asFields } from '../../wire/fields.ts';
-import { functionChecks, runnable } from './function-checks.ts';
+import { functionChecks, runnable, WITHOUT_ASSIST } from './function-checks.ts';
 import {
+  ASSIST_CALLERS,
   check,
   type Finding,
-  FUNCTIONS,
   failed,
   notRun,
   type Outcome,
   passed,
   REPAIR,
+  REQUIRED_FUNCTIONS,
   type Stage,
   warning,
 } from './stage.ts';
@@ -22,7 +23,7 @@ import {
 /** The line that each scheduled function logs at the end of a run. */
 const RUN_EVENTS = { deliver: 'delivered', maintain: 'maintained' };
 const RUN_AGE_MS_MAX = 5 * 60_000;
-const WAKES = { deliver: ['api', 'maintain', 'push'], push: FUNCTIONS };
+const WAKES = { deliver: ['api', 'maintain', 'push'], push: REQUIRED_FUNCTIONS };
 
 interface Target {
   readonly owner: string;
@@ -40,6 +41,7 @@ export async function* wiringChecks(stage: Stage, token?: string): AsyncGenerato
   }
   for (const [callee, callers] of Object.entries(WAKES))
     yield check(`waking ${callee}`, () => mayInvoke(stage, callers, own(callee)));
+  yield check('sharing work', () => sharing(stage));
   yield check('alarm subscriber', () => subscriber(stage));
   const targets: Target[] = [];
   yield check('API and targets', () => listTargets(stage, token, targets));
@@ -96,6 +98,14 @@ async function lastRun(stage: Stage, name: string, event: string): Promise<Outco
     `${name} has finished no run for five minutes`,
     `check its schedule and its throttles, and read the log /aws/lambda/${name}`,
   );
+}
+
+/** Messages that `assist` releases can have a push target, so it also wakes `push`. */
+async function sharing(stage: Stage): Promise<Outcome> {
+  if (!(await stage.usesAssist())) return WITHOUT_ASSIST;
+  const outcome = await mayInvoke(stage, ASSIST_CALLERS, `${stage.name}-assist`);
+  if (outcome.status !== 'passed') return outcome;
+  return (await refusal(stage, 'assist', `${stage.name}-push`)) ?? outcome;
 }
 
 async function mayInvoke(stage: Stage, callers: readonly string[], name: string): Promise<Outcome> {

@@ -9,7 +9,7 @@ const FUNCTION_PATTERN =
 const FUNCTION_NAME =
   /^(?:arn:aws[a-z-]*:lambda:([a-z0-9-]+):([0-9]{12}):function:)?([\w-]{1,64})(:[\w$-]{1,128})?$/;
 /** Matches every stage, because a function that invokes another stage's runner can also form a loop. */
-const OWN_FUNCTION = /^varve-.+-(?:api|deliver|gateway|maintain|push|scoped)$/;
+const OWN_FUNCTION = /^varve-.+-(?:api|assist|deliver|gateway|maintain|push|scoped)$/;
 
 const FORMS = {
   functions: {

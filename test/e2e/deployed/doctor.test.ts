@@ -98,6 +98,8 @@ test('DR1: a sound stage passes, with warnings of its quota and until an alarm h
     'backups',
     'layout',
     'function gateway',
+    'function assist',
+    'sharing work',
     'last run of maintain',
     'permission of examined',
     'timeout of examined',
@@ -192,7 +194,7 @@ test("DR1: it names a target timeout below its function's", async () => {
   await expectFailure('timeout of examined', /30 s.*60 s.*--timeout 65s/);
 });
 
-test.each(['push', 'maintain'])('DR1: it names a deleted %s', async (name) => {
+test.each(['push', 'maintain', 'assist'])('DR1: it names a deleted %s', async (name) => {
   const copy = await copyOf(name);
   const permission = name === 'maintain' && (await schedulePermission(copy.FunctionName));
   await lambda.deleteFunction(copy);

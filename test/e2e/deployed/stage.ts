@@ -4,7 +4,7 @@ import { GetFunctionUrlConfigCommand, LambdaClient } from '@aws-sdk/client-lambd
 import { findStack, ownerOf, STACK, stackOutput } from '../../../scripts/local/deploy.ts';
 import { type Credentials, createUser } from './account.ts';
 
-export const FUNCTIONS = ['api', 'deliver', 'gateway', 'maintain', 'push'] as const;
+export const FUNCTIONS = ['api', 'assist', 'deliver', 'gateway', 'maintain', 'push'] as const;
 
 export interface Stage {
   /** The emulator's URL, for all services. */

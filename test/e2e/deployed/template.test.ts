@@ -120,7 +120,7 @@ fullTest('DR6: parameters bring every function to 512 MB', async () => {
   );
 
   const sizes = propertiesOf(resources, 'AWS::Lambda::Function').map((one) => one.MemorySize);
-  expect(sizes).toEqual(Array(6).fill(512));
+  expect(sizes).toEqual(Array(7).fill(512));
 });
 
 fullTest('varve deploy warns of a --param that changes nothing', async () => {

@@ -165,7 +165,7 @@ describe('from a tarball', () => {
     for (const name of ['dist', 'cdk', 'scripts/local'])
       expect(readFileSync(built(name, 'NOTICES.txt'), 'utf8')).toContain('Apache License');
     const archives = readdirSync(built('template')).filter((name) => name.endsWith('.zip'));
-    expect(archives.length).toBeGreaterThanOrEqual(4);
+    expect(archives.length).toBeGreaterThanOrEqual(5);
     for (const name of archives)
       expect(readFileSync(built('template', name)).includes('dist/NOTICES.txt'), name).toBe(true);
   });
@@ -349,6 +349,7 @@ describe('the serverless guides', () => {
         'named schedule',
         'idempotency key',
         'fair queue',
+        'call of assist',
       ];
       expect(named('passed')).toEqual(
         expect.arrayContaining([...features, 'delay of 90 s', 'audit', 'logs', 'removal']),
