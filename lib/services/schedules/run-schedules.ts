@@ -37,6 +37,8 @@ interface SchedulePass {
   readonly isBlocked?: boolean;
   readonly overdueMs: number;
   readonly nextDueMs?: number;
+  /** The pass took only a part of the due schedules. */
+  readonly isBehind?: true;
 }
 
 export async function runSchedules(components: Components, untilMs: number): Promise<SchedulePass> {
@@ -65,6 +67,7 @@ export async function runSchedules(components: Components, untilMs: number): Pro
     isBlocked: failed > done,
     overdueMs: clock.nowMs() - first.wakeMs,
     nextDueMs,
+    ...(taken.length < due.length && { isBehind: true }),
   };
 }
 
