@@ -69,9 +69,14 @@ export function segmentPrefix(id: StreamId): string {
   return `${streamPrefix(id)}s/`;
 }
 
+/** Sorts just before the objects that start at this offset. */
+export function segmentPosition(id: StreamId, first: number): string {
+  return `${segmentPrefix(id)}${offsetDigits(first)}`;
+}
+
 export function segmentObjectName({ streamId: id, first, end, ulid }: SegmentObjectKey): string {
   assert(isRange(first, end), () => `[${first}, ${end}) is no range of a segment`);
-  return `${segmentPrefix(id)}${offsetDigits(first)}-${offsetDigits(end)}-${formatUlid(ulid)}`;
+  return `${segmentPosition(id, first)}-${offsetDigits(end)}-${formatUlid(ulid)}`;
 }
 
 /** Undefined for any other key. */

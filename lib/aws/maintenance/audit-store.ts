@@ -12,17 +12,18 @@ import {
   parseSkippedObjectName,
   streamPrefix,
 } from '../../format/object-key.ts';
-import { formatUlid, type Ulid, ulidTimeMs } from '../../format/ulid.ts';
+import { formatUlid, parseUlid, type Ulid, ulidTimeMs } from '../../format/ulid.ts';
 import { type Audit, type AuditWatcher, damagedRecord } from '../../ports/audit.ts';
 import { ignoreCorrupt, StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
+import { IdSet } from '../collection/id-set.ts';
 import { RefCache } from '../read/ref-cache.ts';
 import { auditTornGroups } from '../restore/repair-groups.ts';
 import { auditNotes } from '../restore/repair-notes.ts';
 import { repairTable } from '../restore/repair-table.ts';
-import { referencedChunks, referencedPieces } from '../segments/collect-objects.ts';
 import { loadDrafts } from '../segments/draft-list.ts';
 import { loadKeyIndexes } from '../segments/key-index-list.ts';
+import { referencedChunks, referencedPieces } from '../segments/referenced-objects.ts';
 import { SegmentCache } from '../segments/segment-cache.ts';
 import { textOf } from '../shared/attribute.ts';
 import { objectNames } from '../shared/objects.ts';
@@ -42,6 +43,8 @@ import { hasRemovalDue } from './due-work.ts';
 
 /** Twice the time that the grace period and the next hourly collection take. */
 const ORPHAN_AGE_MS = 4 * GRACE_MS;
+/** About 50 MB of names. Each such batch costs another read of the index. */
+const SUSPECTS_MAX = 250_000;
 
 export function createAwsAudit(dependencies: AwsContext): Audit {
   return {
@@ -99,14 +102,25 @@ async function auditObjects(
   for await (const name of objectNames(context.objects, streamPrefix(streamId))) {
     // Bodies of delayed messages and skipped ranges have no refs; at the latest they go with their stream.
     if (parseDelayedObjectName(name) ?? parseSkippedObjectName(name)) continue;
-    if (!before.has(idOf(name) ?? '') && isOld(context, name)) suspects.push(name);
+    if (isReferred(before, keyOf(name)?.ulid) || !isOld(context, name)) continue;
+    // A copy, because the name can be a slice that keeps its whole response in memory.
+    suspects.push(Buffer.from(name).toString());
+    if (suspects.length === SUSPECTS_MAX)
+      await reportSuspects(context, { streamId, suspects: suspects.splice(0) }, watcher);
   }
-  if (suspects.length === 0) return;
+  if (suspects.length > 0) await reportSuspects(context, { streamId, suspects }, watcher);
+}
+
+async function reportSuspects(
+  context: AwsContext,
+  { streamId, suspects }: { readonly streamId: StreamId; readonly suspects: readonly string[] },
+  watcher: AuditWatcher,
+): Promise<void> {
   const now = await referred(context, streamId);
   // An old draft or key index may have been replaced only just now.
   const awaitsRemoval = await hasRemovalDue(context, streamId);
   for (const name of suspects.filter((one) => !(awaitsRemoval && mayBeDerived(one)))) {
-    if (!now.has(idOf(name) ?? '')) reportOrphan(watcher, name);
+    if (!isReferred(now, keyOf(name)?.ulid)) reportOrphan(watcher, name);
   }
 }
 
@@ -125,24 +139,26 @@ async function auditExpressItems(
   for (const k of expressPartitions(streamId)) {
     for await (const item of queryAll(context.table, { k, to })) {
       const id = textOf(item, 's');
-      if (!live.has(id))
+      if (!isReferred(live, parseUlid(id)))
         watcher.found({ kind: 'orphan', what: `item ${k} ${id}: nothing refers to it` });
     }
   }
 }
 
-async function referred(context: AwsContext, streamId: StreamId): Promise<ReadonlySet<string>> {
-  const stream = await context.streams.loadById(streamId);
-  if (stream === undefined) return new Set();
-  const chunks = await referencedChunks(context.table, stream.tail);
-  const pieces = await referencedPieces(context.table, streamId);
-  const { drafts } = await loadDrafts(context.table, streamId);
-  const { indexes } = await loadKeyIndexes(context.table, streamId);
-  return new Set([
-    ...chunks.keys(),
-    ...pieces.keys(),
-    ...[...drafts, ...indexes].map(({ ulid }) => formatUlid(ulid)),
-  ]);
+async function referred({ table, streams }: AwsContext, streamId: StreamId): Promise<IdSet> {
+  const ids = new IdSet();
+  const stream = await streams.loadById(streamId);
+  if (stream === undefined) return ids;
+  for await (const { ulid } of referencedChunks(table, stream.tail)) ids.add(ulid);
+  for await (const { ulid } of referencedPieces(table, streamId)) ids.add(ulid);
+  const { drafts } = await loadDrafts(table, streamId);
+  const { indexes } = await loadKeyIndexes(table, streamId);
+  for (const { ulid } of [...drafts, ...indexes]) ids.add(ulid);
+  return ids;
+}
+
+function isReferred(ids: IdSet, ulid: Ulid | undefined): boolean {
+  return ulid !== undefined && ids.has(ulid);
 }
 
 interface ForeignAudit {
@@ -192,11 +208,6 @@ function keyOf(name: string) {
 
 function streamOf(name: string): StreamId | undefined {
   return (keyOf(name) ?? parseSkippedObjectName(name))?.streamId;
-}
-
-function idOf(name: string): string | undefined {
-  const ulid: Ulid | undefined = keyOf(name)?.ulid;
-  return ulid && formatUlid(ulid);
 }
 
 function isOld({ clock }: AwsContext, name: string): boolean {

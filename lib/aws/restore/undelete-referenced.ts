@@ -11,10 +11,10 @@ import {
   skippedPrefix,
   streamPrefix,
 } from '../../format/object-key.ts';
+import { formatUlid } from '../../format/ulid.ts';
 import { ignoreCorrupt } from '../../ports/store-error.ts';
 import { timersInObjects } from '../maintenance/audit-delayed.ts';
-import { referencedChunks } from '../segments/collect-objects.ts';
-import { sealedFrom } from '../segments/stream-segments.ts';
+import { referencedChunks, referencedPieces } from '../segments/referenced-objects.ts';
 import { allEnded, Slots } from '../shared/slots.ts';
 import type { ItemKey, Table } from '../shared/table.ts';
 import { decodeTail } from '../streams/tail-item.ts';
@@ -57,16 +57,33 @@ export async function undeleteReferenced(
     );
   }
 
-  async function undeleteOwner(id: StreamId, tail: ItemKey | undefined): Promise<void> {
-    const own = tail ? await streamStems(table, tail).catch(ignoreCorrupt) : [];
-    // A damaged record could refer to anything.
-    const stems = own && bodies ? [...own, ...(bodies.get(id) ?? [])].sort() : [streamPrefix(id)];
+  /** Reads on only when a listing has started, so that few stems wait in memory. */
+  async function undeleteAll(id: StreamId, stems: Stems): Promise<void> {
     const tasks: Promise<void>[] = [];
-    for (let start = 0; start < stems.length; start += STEMS_PER_LISTING)
-      tasks.push(
-        listings.run(() => undeleteSome(id, stems.slice(start, start + STEMS_PER_LISTING))),
-      );
-    await allEnded(tasks);
+    try {
+      for await (const batch of sortedBatches(stems)) {
+        const started = Promise.withResolvers<void>();
+        const task = listings.run(() => {
+          started.resolve();
+          return undeleteSome(id, batch);
+        });
+        tasks.push(task);
+        await Promise.race([started.promise, task]);
+      }
+    } finally {
+      await allEnded(tasks);
+    }
+  }
+
+  async function undeleteOwner(id: StreamId, tail: ItemKey | undefined): Promise<void> {
+    // A damaged record could refer to anything.
+    const everything = [streamPrefix(id)];
+    try {
+      await undeleteAll(id, bodies ? ownerStems(table, tail, bodies.get(id)) : everything);
+    } catch (error) {
+      ignoreCorrupt(error);
+      await undeleteAll(id, everything);
+    }
     finished++;
   }
 
@@ -74,19 +91,35 @@ export async function undeleteReferenced(
   return removed;
 }
 
+type Stems = AsyncIterable<string> | Iterable<string>;
+
+/** Ids grow with offsets, except for slow commits, so the batches hardly overlap. */
+async function* sortedBatches(stems: Stems): AsyncGenerator<readonly string[]> {
+  const batch: string[] = [];
+  for await (const stem of stems) {
+    batch.push(stem);
+    if (batch.length === STEMS_PER_LISTING) yield batch.splice(0).sort();
+  }
+  if (batch.length > 0) yield batch.sort();
+}
+
 /** Drafts and key indexes are left out, because the repair deletes their lists. */
-async function streamStems(table: Table, key: ItemKey): Promise<readonly string[]> {
-  const item = await table.get(key);
-  if (item === undefined) return [];
+async function* ownerStems(
+  table: Table,
+  key: ItemKey | undefined,
+  bodies: Iterable<string> = [],
+): AsyncGenerator<string> {
+  yield* [...bodies].sort();
+  const item = key && (await table.get(key));
+  if (item === undefined) return;
   const tail = decodeTail(item);
   const { streamId: id } = tail;
   const prefix = chunkPrefix(id);
   // The name of a bundle starts like that of its last chunk.
-  const stems = Array.from((await referencedChunks(table, tail)).keys(), (ulid) => prefix + ulid);
-  for await (const { pieces } of sealedFrom(table, id, 0))
-    for (const { base, end, ulid } of pieces)
-      stems.push(segmentObjectName({ streamId: id, first: base, end, ulid }));
-  return [...stems, skippedPrefix(id)];
+  for await (const { ulid } of referencedChunks(table, tail)) yield prefix + formatUlid(ulid);
+  for await (const { base, end, ulid } of referencedPieces(table, id))
+    yield segmentObjectName({ streamId: id, first: base, end, ulid });
+  yield skippedPrefix(id);
 }
 
 /** The names of the objects, by the id of their target. */

@@ -4,36 +4,67 @@
  * readers with presigned URLs.
  */
 import type { AwsContext } from '../aws-context.ts';
-import { removeItems } from '../shared/remove-items.ts';
-import { indexPartition, offsetSortKey } from '../shared/table-key.ts';
 import { GRACE_MS } from '../streams/horizon.ts';
+import { firstRefs } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
+import type { Tail } from '../streams/tail-item.ts';
+import { removeIndex } from './remove-index.ts';
+import { PAGE_ITEMS, StepBudget } from './step-budget.ts';
 import { sealedSegments } from './stream-segments.ts';
 
-/** Returns the end of the last removed range, or zero. Younger segments have their own task. */
+export interface PackedRemoval {
+  /** The end of the last removed range, or zero. Younger segments have their own task. */
+  readonly end: number;
+  readonly hasMore: boolean;
+}
+
 export async function removePacked(
-  { table, clock }: AwsContext,
+  context: AwsContext,
   { tail }: CachedStream,
-): Promise<{ readonly end: number }> {
-  const partition = indexPartition(tail.streamId);
+  budget: StepBudget = new StepBudget(context.clock),
+): Promise<PackedRemoval> {
+  const { table } = context;
+  const { streamId } = tail;
+  let end = 0;
+  for (let from: number | undefined = tail.first; from !== undefined; ) {
+    const rows = packedRows(context, tail, from);
+    from = undefined;
+    for await (const row of rows) {
+      if (await removeIndex(table, { streamId, ...row }, budget)) return { end, hasMore: true };
+      end = row.end;
+      if (row.segments < PAGE_ITEMS) continue;
+      // Skips the history that has no index, except for its last segment.
+      const [indexed] = await firstRefs(table, streamId, end);
+      from = Math.max(end, (indexed?.base ?? tail.base) - 1);
+      break;
+    }
+  }
+  return { end, hasMore: false };
+}
+
+/** Up to a page of adjacent segments, whose offsets [from, end) need no index. */
+interface PackedRow {
+  readonly from: number;
+  readonly end: number;
+  readonly segments: number;
+}
+
+async function* packedRows(
+  { table, clock }: AwsContext,
+  tail: Tail,
+  from: number,
+): AsyncGenerator<PackedRow> {
   const agedMs = clock.nowMs() - GRACE_MS;
-  let removedEnd = 0;
-  let row: { readonly from: number; readonly end: number } | undefined;
-  const removeRow = async () => {
-    if (row === undefined) return;
-    const keys = { from: offsetSortKey(row.from), to: offsetSortKey(row.end - 1) };
-    row = undefined;
-    await removeItems(table, partition, keys);
-  };
-  for await (const { first, end, packedMs } of sealedSegments(table, tail.streamId, tail.first)) {
+  let row: PackedRow | undefined;
+  for await (const { first, end, packedMs } of sealedSegments(table, tail.streamId, from)) {
+    // A range must not span a missing segment item: nothing proves that segment was packed.
+    if (row !== undefined && (row.end !== first || row.segments === PAGE_ITEMS)) {
+      yield row;
+      row = undefined;
+    }
     // The wait only protects readers that hold chunk URLs. The base is defensive: only refs below it are sealed.
     const mayGo = packedMs !== undefined && packedMs <= agedMs && end <= tail.base;
-    // A range must not span a missing segment item: nothing proves that segment was packed.
-    if (row?.end !== first) await removeRow();
-    if (mayGo) row = { from: row?.from ?? first, end };
-    if (mayGo) removedEnd = end;
-    else await removeRow();
+    if (mayGo) row = { from: row?.from ?? first, end, segments: (row?.segments ?? 0) + 1 };
   }
-  await removeRow();
-  return { end: removedEnd };
+  if (row !== undefined) yield row;
 }

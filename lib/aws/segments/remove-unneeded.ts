@@ -8,21 +8,24 @@ import type { CachedStream } from '../streams/stream-loader.ts';
 import { collectObjects } from './collect-objects.ts';
 import { removeDropped } from './remove-dropped.ts';
 import { removePacked } from './remove-packed.ts';
+import { StepBudget } from './step-budget.ts';
 
 export interface Removal {
   /** When to continue, if work remains. */
   readonly againMs?: number;
 }
 
-/** Deletes the metadata of dropped and packed chunks, then their objects and any orphans. */
+/** Takes one step in deleting the metadata of dropped and packed chunks, then their objects and any orphans. */
 export async function removeUnneeded(context: AwsContext, stream: CachedStream): Promise<Removal> {
-  const nowMs = context.clock.nowMs();
-  await removeDropped(context, stream);
-  const { end } = await removePacked(context, stream);
-  await collectObjects(context, stream, {
-    horizon: horizonAt(nowMs - GRACE_MS),
-    chunksUpTo: await lastUnneeded(context, stream, end),
-  });
+  const { clock } = context;
+  const horizon = horizonAt(clock.nowMs() - GRACE_MS);
+  const budget = new StepBudget(clock);
+  if (await removeDropped(context, stream, budget)) return { againMs: clock.nowMs() };
+  const { end: packedEnd, hasMore } = await removePacked(context, stream, budget);
+  if (hasMore) return { againMs: clock.nowMs() };
+  const chunksUpTo = await lastUnneeded(context, stream, packedEnd);
+  if (await collectObjects(context, stream, { horizon, chunksUpTo, packedEnd }))
+    return { againMs: clock.nowMs() };
   await auditSample(context, stream);
   return {};
 }

@@ -18,6 +18,8 @@ import { decodeSegment, type SealedSegment, type SegmentSpan } from './segment-i
 
 /** Thirty items of about 130 bytes fit in one read unit. */
 const ITEMS_PER_PAGE = 30;
+/** Pages grow with the number of items that the caller has taken. */
+const ITEMS_PER_PAGE_MAX = 1_000;
 
 /** The sealed segment that contains the offset. */
 export async function segmentHolding(
@@ -59,8 +61,13 @@ export async function* sealedFrom(
   streamId: StreamId,
   from: number,
 ): AsyncGenerator<SealedSegment> {
-  const range = { k: segmentPartition(streamId), from: offsetSortKey(from), limit: ITEMS_PER_PAGE };
-  for await (const item of queryAll(table, range)) yield decodeSegment(item);
+  const range = { k: segmentPartition(streamId), from: offsetSortKey(from) };
+  let taken = 0;
+  const pageSize = (): number => Math.min(Math.max(taken, ITEMS_PER_PAGE), ITEMS_PER_PAGE_MAX);
+  for await (const item of queryAll(table, range, pageSize)) {
+    taken++;
+    yield decodeSegment(item);
+  }
 }
 
 /** Yields the segments with messages at or above `from`, which must be retained. */

@@ -125,7 +125,7 @@ export async function* contiguousRefs(
   }
 }
 
-function placedRefs(item: Item): readonly PlacedRef[] {
+export function placedRefs(item: Item): readonly PlacedRef[] {
   const index = decodeIndexItem(item);
   return withBundles(placeRefs(index, index.refs));
 }

@@ -4,10 +4,33 @@ import { always, type Mutation } from './mutation.ts';
 const PACK = 'lib/aws/segments/pack-segment.ts';
 const REMOVE = 'lib/aws/segments/remove-packed.ts';
 const COLLECT = 'lib/aws/segments/collect-objects.ts';
+const PIECES = 'lib/aws/collection/unneeded-pieces.ts';
 const SOURCE = 'lib/aws/read/find-source.ts';
 const READ = 'lib/aws/read/read-chunks.ts';
 
 const MAY_GO = 'const mayGo = packedMs !== undefined && packedMs <= agedMs && end <= tail.base;';
+
+/** The listing of pieces uses the segments as they were before this line. */
+function readSegmentsBefore(line: string): Mutation['patches'] {
+  return [
+    {
+      file: COLLECT,
+      find: 'import { StepBudget }',
+      replace: "import { sealedFrom } from './stream-segments.ts';\nimport { StepBudget }",
+    },
+    {
+      file: COLLECT,
+      find: line,
+      replace: `const early = await Array.fromAsync(sealedFrom(table, streamId, 0));\n${line}`,
+    },
+    { file: COLLECT, find: 'runStep(step, ', replace: 'runStep({ ...step, early }, ' },
+    {
+      file: PIECES,
+      find: 'await step.segments.holding(piece.first)',
+      replace: 'step.early.find(({ first, end }) => first <= piece.first && piece.first < end)',
+    },
+  ];
+}
 
 export const PACKING_MUTATIONS: readonly Mutation[] = [
   {
@@ -75,10 +98,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
     what: 'deletes the index of unpacked segments between two packed ones',
     scenario: 'race-packing',
     seedsMax: 50,
-    patches: [
-      { file: REMOVE, find: 'else await removeRow();', replace: '' },
-      { file: REMOVE, find: 'if (row?.end !== first) await removeRow();', replace: '' },
-    ],
+    patches: [{ file: REMOVE, find: 'row.end !== first ||', replace: '' }],
   },
   {
     name: 'collect-without-fence',
@@ -94,51 +114,21 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
     what: 'reads the referenced pieces before advancing the horizon and the fence',
     scenario: 'packing',
     seedsMax: 1_000,
-    patches: [
-      {
-        file: COLLECT,
-        find: '  await advanceHorizon(table, stream, horizon);',
-        replace: `  const early = await referencedPieces(table, streamId);
-  await advanceHorizon(table, stream, horizon);`,
-      },
-      {
-        file: COLLECT,
-        find: '= await referencedPieces(table, streamId);\n  if',
-        replace: '= early;\n  if',
-      },
-    ],
+    patches: readSegmentsBefore('await advanceHorizon(table, stream, horizon);'),
   },
   {
     name: 'collect-pieces-before-fence',
     what: 'reads the referenced pieces after advancing the horizon but before the fence',
     scenario: 'packing',
     seedsMax: 1_000,
-    patches: [
-      {
-        file: COLLECT,
-        find: '  await advanceFence(table, streamId, horizon);',
-        replace: `  const early = await referencedPieces(table, streamId);
-  await advanceFence(table, streamId, horizon);`,
-      },
-      {
-        file: COLLECT,
-        find: '= await referencedPieces(table, streamId);\n  if',
-        replace: '= early;\n  if',
-      },
-    ],
+    patches: readSegmentsBefore('await advanceFence(table, streamId, horizon);'),
   },
   {
     name: 'collect-all-pieces',
     what: 'collects pieces without checking whether a segment references them',
     scenario: 'packing',
     seedsMax: 1_000,
-    patches: [
-      {
-        file: COLLECT,
-        find: '= await referencedPieces(table, streamId);\n  if',
-        replace: '= new Map();\n  if',
-      },
-    ],
+    patches: [{ file: PIECES, find: 'isSameUlid(ulid, piece.ulid)', replace: 'false' }],
   },
   {
     name: 'collect-first-pieces',
@@ -147,10 +137,9 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: COLLECT,
-        find: 'for await (const { pieces } of sealedFrom(table, streamId, 0)) {',
-        replace: `for await (const { pieces, packedMs } of sealedFrom(table, streamId, 0)) {
-    if (packedMs === undefined) continue;`,
+        file: PIECES,
+        find: 'segment?.pieces.some(',
+        replace: 'segment?.packedMs && segment.pieces.some(',
       },
     ],
   },

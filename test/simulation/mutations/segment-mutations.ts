@@ -140,11 +140,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [
-      {
-        file: REMOVE,
-        find: 'if (boundary > 0) {',
-        replace: 'for (const { end: boundary } of dropped) {',
-      },
+      { file: REMOVE, find: 'return boundary > 0 &&', replace: 'return droppedEnd > 0 &&' },
     ],
   },
   {
@@ -155,7 +151,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: REMOVE,
-        find: 'const boundary = candidate <= first ? candidate : (dropped.at(-1)?.end ?? 0);',
+        find: 'const boundary = candidate <= first ? candidate : droppedEnd;',
         replace: 'const boundary = first;',
       },
     ],
@@ -168,7 +164,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: REMOVE,
-        find: 'const boundary = candidate <= first ? candidate : (dropped.at(-1)?.end ?? 0);',
+        find: 'const boundary = candidate <= first ? candidate : droppedEnd;',
         replace: `const boundary =
     kept?.first ?? numberOf((await table.get(controlKey(streamId))) ?? control, 'se');`,
       },
@@ -193,21 +189,15 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'collect-index-before-tail',
-    what: 'reads the index before the tail',
+    what: 'reads the index only as it was before it read the tail',
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [
       {
         file: COLLECT,
-        find: '  const now = await streams.load(name);',
-        replace: `  const spilled = await referencedChunks(table, { ...before, refs: [] });
-  const now = await streams.load(name);`,
-      },
-      {
-        file: COLLECT,
-        find: 'await referencedChunks(table, now.tail)',
-        replace:
-          'new Map([...spilled, ...(await referencedChunks(table, { ...now.tail, next: 0 }))])',
+        find: 'return await runStep(',
+        replace: `if (!step.isResumed) step.pass.scanEnd = stream.tail.base;
+  return await runStep(`,
       },
     ],
   },
@@ -216,19 +206,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     what: 'reads the referenced chunks before advancing the horizon',
     scenario: 'retention',
     seedsMax: 1_000,
-    patches: [
-      {
-        file: COLLECT,
-        find: '  await advanceHorizon(table, stream, horizon);',
-        replace: `  const referred = await referencedChunks(table, (await streams.load(name))?.tail ?? before);
-  await advanceHorizon(table, stream, horizon);`,
-      },
-      {
-        file: COLLECT,
-        find: 'await referencedChunks(table, now.tail)',
-        replace: 'referred',
-      },
-    ],
+    patches: [{ file: COLLECT, find: '{ stream: now, control }', replace: '{ stream, control }' }],
   },
   {
     name: 'collect-newer-too',
@@ -237,9 +215,9 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: COLLECT,
-        find: 'compareBytes(ulid, upTo) <= 0 ?',
-        replace: 'compareBytes(ulid, ulid) <= 0 ?',
+        file: 'lib/aws/collection/list-objects.ts',
+        find: 'compareBytes(ulid, upTo) <= 0',
+        replace: 'true',
       },
     ],
   },

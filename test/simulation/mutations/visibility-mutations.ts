@@ -38,7 +38,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
       },
       {
         file: 'lib/aws/segments/remove-packed.ts',
-        find: 'if (row?.end !== first) await removeRow();',
+        find: 'row.end !== first ||',
         replace: '',
       },
     ],

@@ -1,11 +1,7 @@
 /** Ends a run: faults stop, and a new service completes all remaining work. */
 import type { AwsContext } from '../../../lib/aws/aws-context.ts';
-import { mintUlid } from '../../../lib/aws/publish/mint-ulid.ts';
 import { spillWhile } from '../../../lib/aws/publish/spill-refs.ts';
-import { collectObjects } from '../../../lib/aws/segments/collect-objects.ts';
 import { packPiece } from '../../../lib/aws/segments/pack-segment.ts';
-import { removeDropped } from '../../../lib/aws/segments/remove-dropped.ts';
-import { removePacked } from '../../../lib/aws/segments/remove-packed.ts';
 import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
 import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
 import { sealedSegments } from '../../../lib/aws/segments/stream-segments.ts';
@@ -21,6 +17,7 @@ import { demand } from '../oracle/violation.ts';
 import { releaseAll } from './delay.ts';
 import { deleteGroups } from './group-owners.ts';
 import { newStreamId } from './new-stream-id.ts';
+import { collectNow, removeAllDropped, removeAllPacked } from './removal-steps.ts';
 import { runOut } from './run-out.ts';
 import { createService, type Service } from './service.ts';
 import type { Stage } from './stage.ts';
@@ -96,11 +93,10 @@ async function tidy({ context, process }: Service, name: StreamName): Promise<vo
     if (spilled === undefined) return;
     await sealSegments(context, spilled);
     await packAll(context, spilled);
-    await removeDropped(context, spilled);
+    await removeAllDropped(context, spilled);
     await process.clock.wait(HOUR_MS, new AbortController().signal);
-    await removePacked(context, spilled);
-    const horizon = mintUlid(process);
-    await collectObjects(context, spilled, { horizon, chunksUpTo: horizon });
+    await removeAllPacked(context, spilled);
+    await collectNow(context, spilled);
   }
 }
 

@@ -1,10 +1,7 @@
 /** Key indexes (PROTOCOL R40) are written, merged, lost and collected while keys are read and segments are dropped. */
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { mintUlid } from '../../../lib/aws/publish/mint-ulid.ts';
-import { collectObjects } from '../../../lib/aws/segments/collect-objects.ts';
 import { indexKeys } from '../../../lib/aws/segments/index-keys.ts';
 import { loadKeyIndexes, saveKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
-import { removeDropped } from '../../../lib/aws/segments/remove-dropped.ts';
 import { keyIndexListKey } from '../../../lib/aws/shared/table-key.ts';
 import { offset } from '../../../lib/core/log/ids.ts';
 import { keyIndexName, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
@@ -27,6 +24,7 @@ import {
   seal,
   spill,
 } from './maintain.ts';
+import { collectNow, removeAllDropped } from './removal-steps.ts';
 import type { Scenario } from './scenario.ts';
 import type { Stage } from './stage.ts';
 
@@ -122,9 +120,8 @@ async function readDuringDrop(stage: Stage): Promise<void> {
     async function dropAll() {
       await log.trim(tail.streamId, tail.next);
       const stream = await context.streams.loadById(tail.streamId);
-      await removeDropped(context, stream);
-      const horizon = mintUlid(context);
-      await collectObjects(context, stream, { horizon, chunksUpTo: horizon });
+      await removeAllDropped(context, stream);
+      await collectNow(context, stream);
     }
     let dropping: Promise<void> | undefined;
     async function getRange(name, bytes) {

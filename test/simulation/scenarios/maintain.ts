@@ -2,20 +2,17 @@
 import type { AwsContext } from '../../../lib/aws/aws-context.ts';
 import { scheduleRemoval } from '../../../lib/aws/maintenance/due-work.ts';
 import { decodeTombstone, sweepTombstone } from '../../../lib/aws/maintenance/sweep-streams.ts';
-import { mintUlid } from '../../../lib/aws/publish/mint-ulid.ts';
 import { evictPublishers } from '../../../lib/aws/publish/publisher-side.ts';
 import { spillWhile } from '../../../lib/aws/publish/spill-refs.ts';
-import { collectObjects } from '../../../lib/aws/segments/collect-objects.ts';
 import { packPiece } from '../../../lib/aws/segments/pack-segment.ts';
 import { packSegments } from '../../../lib/aws/segments/pack-segments.ts';
-import { removeDropped } from '../../../lib/aws/segments/remove-dropped.ts';
-import { removePacked } from '../../../lib/aws/segments/remove-packed.ts';
 import { retainStream } from '../../../lib/aws/segments/retain-stream.ts';
 import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
 import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
 import { sealedSegments } from '../../../lib/aws/segments/stream-segments.ts';
 import { TOMBSTONES } from '../../../lib/aws/shared/table-key.ts';
 import type { CachedStream } from '../../../lib/aws/streams/stream-loader.ts';
+import { collectNow, removeAllDropped, removeAllPacked } from './removal-steps.ts';
 import type { Service } from './service.ts';
 import type { Stage } from './stage.ts';
 
@@ -54,14 +51,13 @@ export async function evict(stage: Stage): Promise<void> {
 }
 
 export async function remove(stage: Stage): Promise<void> {
-  await onStream(stage, ({ context }, stream) => removeDropped(context, stream));
+  await onStream(stage, ({ context }, stream) => removeAllDropped(context, stream));
 }
 
 /** Skips the grace period, which serves external readers and is not needed for safety. */
 export async function collect(stage: Stage): Promise<void> {
   await onStream(stage, async ({ context }, stream) => {
-    const horizon = mintUlid(context);
-    await collectObjects(context, stream, { horizon, chunksUpTo: horizon });
+    await collectNow(context, stream);
   });
 }
 
@@ -122,7 +118,7 @@ export async function packAnyway(stage: Stage): Promise<void> {
 /** Skips the grace period. */
 export async function removeIndex(stage: Stage): Promise<void> {
   await onStream(stage, async ({ context }, stream) => {
-    await removePacked(ahead(context), stream);
+    await removeAllPacked(ahead(context), stream);
   });
 }
 
@@ -139,9 +135,8 @@ export async function packAndCollect(stage: Stage): Promise<void> {
       const item = await context.table.get(segmentKey(streamId, segment.first));
       segment = item && decodeSegment(item);
     }
-    await removePacked(ahead(context), stream);
-    const horizon = mintUlid(context);
-    await collectObjects(context, stream, { horizon, chunksUpTo: horizon });
+    await removeAllPacked(ahead(context), stream);
+    await collectNow(context, stream);
   });
 }
 

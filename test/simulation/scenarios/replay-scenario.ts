@@ -1,8 +1,5 @@
 /** Long reads and scans (PROTOCOL R8) meet late flushes, and packing and retention while they read ahead. */
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { mintUlid } from '../../../lib/aws/publish/mint-ulid.ts';
-import { collectObjects } from '../../../lib/aws/segments/collect-objects.ts';
-import { removeDropped } from '../../../lib/aws/segments/remove-dropped.ts';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { ChunkRange, ScannedChunks } from '../../../lib/ports/log-store.ts';
@@ -14,6 +11,7 @@ import { demand } from '../oracle/violation.ts';
 import { watchedLog } from '../oracle/watched-log.ts';
 import { longSegments, trim } from './change-streams.ts';
 import { collect, maintain, onStream, packAndCollect, remove, seal } from './maintain.ts';
+import { collectNow, removeAllDropped } from './removal-steps.ts';
 import type { Scenario } from './scenario.ts';
 import type { Stage } from './stage.ts';
 
@@ -68,9 +66,8 @@ async function scanDuringDrop(stage: Stage): Promise<void> {
     async function dropAll() {
       await log.trim(streamId, next);
       const stream = await context.streams.loadById(streamId);
-      await removeDropped(context, stream);
-      const horizon = mintUlid(context);
-      await collectObjects(context, stream, { horizon, chunksUpTo: horizon });
+      await removeAllDropped(context, stream);
+      await collectNow(context, stream);
     }
     let dropping: Promise<void> | undefined;
     async function getRange(name, bytes) {
