@@ -2,9 +2,10 @@
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { compareBytes, type Ulid, ulidOf, ulidTimeMs } from '../../format/ulid.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { scheduleRemoval } from '../maintenance/due-work.ts';
+import { putDue, scheduleRemoval } from '../maintenance/due-work.ts';
 import { numberOf } from '../shared/attribute.ts';
 import type { Item } from '../shared/table.ts';
+import { GRACE_MS } from '../streams/horizon.ts';
 import { placeRefs } from '../streams/placed-refs.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import {
@@ -34,17 +35,18 @@ export interface Collection {
   readonly packedEnd?: number;
 }
 
-/** Continues the saved pass, or begins one. */
+/** Continues the saved pass, or begins one. Returns undefined if it has scheduled that for later. */
 export async function openStep(
   context: AwsContext,
   { stream, control }: { readonly stream: CachedStream; readonly control: Item },
   collection: Collection,
-): Promise<CollectionStep> {
+): Promise<CollectionStep | undefined> {
   const { tail } = stream;
   const state = decodeState(control, stream);
   const sealedEnd = numberOf(control, 'se');
   const stored = { context, tail, state, sealedEnd, position: decodePosition(control) };
   const isResumed = state.pass !== undefined;
+  if (!isResumed && (await postponePass(stored, collection.horizon))) return undefined;
   state.pass ??= await newPass(stored, collection);
   const step: CollectionStep = {
     ...stored,
@@ -60,6 +62,18 @@ export async function openStep(
 }
 
 type Stored = Pick<CollectionStep, 'context' | 'tail' | 'state' | 'sealedEnd' | 'position'>;
+
+/**
+ * Each step can leave a spare task behind, and each of those would scan the index again. So soon after a long pass, they
+ * all become one task, an hour after that pass began.
+ */
+async function postponePass({ context, tail, state }: Stored, horizon: Ulid): Promise<boolean> {
+  const { longPassMs = Number.NEGATIVE_INFINITY } = state;
+  if (Math.abs(ulidTimeMs(horizon) - longPassMs) >= GRACE_MS / 2) return false;
+  const dueMs = longPassMs + 2 * GRACE_MS;
+  await putDue(context, { kind: 'removal', streamId: tail.streamId, dueMs });
+  return true;
+}
 
 async function newPass(
   { context, tail, state, sealedEnd, position }: Stored,
@@ -106,6 +120,7 @@ export async function endPass(
   // A task for later changes may have been used up on continuing this pass.
   if (isOutdated || state.deferred.length > 0) await scheduleRemoval(context, tail.streamId);
   state.pass = undefined;
+  if (step.isResumed) state.longPassMs = ulidTimeMs(step.horizon);
   if (tail.next < POSITION_MESSAGES_MIN && position === undefined) {
     if (isSaved) await saveState(context.table, stream, { state });
     return;

@@ -70,6 +70,8 @@ export interface CollectionState {
   settled?: Settled;
   /** Full listings that the next pass continues. */
   deferred: Listing[];
+  /** The time of the horizon of the last pass that took several steps. */
+  longPassMs?: number;
   /** The stream's offsets at the end of a resumed pass, and when a pass first ended with them. */
   seen?: { readonly offsets: string; readonly sinceMs: number };
 }

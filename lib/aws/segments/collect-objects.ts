@@ -40,6 +40,7 @@ export async function collectObjects(
   if (control === undefined || now?.tail.streamId !== streamId) return false;
   if (compareBytes(now.tail.horizon, horizon) < 0) return false;
   const step = await openStep(context, { stream: now, control }, collection);
+  if (step === undefined) return false;
   return await runStep(step, now, packedEnd);
 }
 
