@@ -2,23 +2,32 @@
  * Runs each kind of due work in its own loop, so that a backlog of one kind delays no other. Keeps running for about a
  * minute if work is due in that time. Overlapping runs are safe.
  */
+import type { Assistants } from '../lib/ports/assistants.ts';
 import type { Components } from '../lib/services/components.ts';
 import {
   AFTER_FAILURE_MS,
   DELAYED_MESSAGES,
-  DUE_WORK,
   type DueWork,
+  GROUP_CHECKS,
+  PUSH_WAKE_UPS,
   SCHEDULES,
   type WorkPass,
 } from '../lib/services/scheduled/due-work.ts';
 import { linkAbort } from '../lib/wire/linked-abort.ts';
 import type { Summary } from './scheduled.ts';
+import { type DeliveryLoops, sharedLoops } from './shared-loops.ts';
 import type { FunctionStore } from './store.ts';
 
 /** Slightly longer than the schedule interval. */
 const RUN_MS = 62_000;
 /** Publishers do not wake a running function, so it polls for new messages (SPEC L11). */
 const POLL_MS = 500;
+
+const LOCAL_LOOPS: DeliveryLoops = {
+  schedules: SCHEDULES,
+  releases: [DELAYED_MESSAGES],
+  checks: GROUP_CHECKS,
+};
 
 interface DeliveryDependencies {
   readonly components: Components;
@@ -28,8 +37,10 @@ interface DeliveryDependencies {
 export async function deliverMessages(
   { components, store }: DeliveryDependencies,
   signal: AbortSignal,
+  assistants?: Assistants,
 ): Promise<Summary> {
-  const run = new DeliveryRun(components, signal);
+  const loops = assistants?.free() ? sharedLoops(assistants) : LOCAL_LOOPS;
+  const run = new DeliveryRun(components, loops, signal);
   for (;;) {
     const doneBefore = run.summary.done;
     await run.untilIdle();
@@ -46,15 +57,17 @@ class DeliveryRun {
   /** Thrown at the end, so that one kind's failure does not hold up the others. */
   readonly failures: unknown[] = [];
   readonly #components: Components;
+  readonly #loops: DeliveryLoops;
   readonly #signal: AbortSignal;
   readonly #endMs: number;
   /** The kinds that are in a pass, or have work worth waiting for. */
   readonly #active = new Set<DueWork>();
   readonly #waiting = new Set<DueWork>();
-  /** Schedules have stored occurrences since the last release began. */
-  #hasOccurrences = false;
+  /** The releases that have not begun a pass since schedules last stored occurrences. */
+  #awaitedReleases = new Set<DueWork>();
 
-  constructor(components: Components, signal: AbortSignal) {
+  constructor(components: Components, loops: DeliveryLoops, signal: AbortSignal) {
+    this.#loops = loops;
     this.#components = components;
     this.#signal = signal;
     this.#endMs = components.clock.elapsedMs() + RUN_MS;
@@ -77,10 +90,11 @@ class DeliveryRun {
         else await clock.wait(waitMs, idle.signal);
       }
     };
-    await Promise.all(DUE_WORK.map(loop));
+    const { schedules, releases, checks } = this.#loops;
+    await Promise.all([schedules, ...releases, checks, PUSH_WAKE_UPS].map(loop));
     idle.end();
     // At the end of a run, the next one may already have found nothing to wait for.
-    if (this.#hasOccurrences) await this.#pass(DELAYED_MESSAGES);
+    await Promise.all([...this.#awaitedReleases].map((work) => this.#pass(work)));
   }
 
   /** Returns the time until the next pass. */
@@ -88,9 +102,10 @@ class DeliveryRun {
     // Looks past the end of this run. Clearing the flags just before it would start up to one new run per shard.
     const untilMs = this.#components.clock.nowMs() + RUN_MS;
     try {
-      if (work === DELAYED_MESSAGES) this.#hasOccurrences = false;
+      this.#awaitedReleases.delete(work);
       const pass = await work.run(this.#components, untilMs, this.#signal);
-      this.#hasOccurrences ||= work === SCHEDULES && pass.done > 0;
+      if (work === this.#loops.schedules && pass.done > 0)
+        this.#awaitedReleases = new Set(this.#loops.releases);
       this.#record(work, pass);
       this.#waiting.delete(work);
       if (pass.isBlocked || (await this.#isWorthWaiting(work, pass, untilMs)))

@@ -12,7 +12,7 @@ let reportedMs = Number.NEGATIVE_INFINITY;
 
 startDuringInit(functionDependencies);
 
-export const handler = scheduled('delivered', async (dependencies, signal) => {
+export const handler = scheduled('delivered', async (dependencies, signal, assistants) => {
   const { clock } = dependencies.components;
   const delivered = new AbortController();
   const reported = clock.wait(REPORT_AFTER_MS, delivered.signal).then(async () => {
@@ -22,7 +22,7 @@ export const handler = scheduled('delivered', async (dependencies, signal) => {
     await reportTargets(dependencies, signal);
   });
   try {
-    return await deliverMessages(dependencies, signal);
+    return await deliverMessages(dependencies, signal, assistants);
   } finally {
     delivered.abort();
     await reported;

@@ -1,22 +1,16 @@
 /** Runs store maintenance every minute. */
 
-import { withOrphanRemoval } from '../lib/services/delayed/drop-orphans.ts';
-import { withPolicyRollout } from '../lib/services/policies/change-policies.ts';
 import { writeBacklogMetrics } from './backlog-metrics.ts';
 import { functionDependencies } from './components.ts';
+import { maintainStore } from './maintain-store.ts';
 import { startDuringInit } from './runtime.ts';
 import { scheduled } from './scheduled.ts';
 
 startDuringInit(functionDependencies);
 
-export const handler = scheduled('maintained', async (dependencies, signal) => {
-  const { store, components } = dependencies;
-  const maintenance = withPolicyRollout(
-    withOrphanRemoval(store.maintenance, components),
-    components,
-  );
+export const handler = scheduled('maintained', async (dependencies, signal, assistants) => {
   const [{ done, failed, overdueMs }] = await Promise.all([
-    maintenance.run(signal),
+    maintainStore(dependencies, signal, assistants),
     writeBacklogMetrics(dependencies, signal),
   ]);
   return { done, failed, overdue: { overdue_ms: overdueMs } };

@@ -16,6 +16,10 @@ export interface FunctionSettings extends Endpoints {
   readonly region: string;
   /** The function to invoke when a delayed message is due soon. */
   readonly deliverFunction?: string;
+  /** The function that takes over parts of a scheduled run (SPEC AS1). */
+  readonly assistFunction?: string;
+  /** The capacity of a provisioned table. */
+  readonly tableWriteUnits?: number;
   /** The function that runs push runners. */
   readonly pushFunction?: string;
   /** The limit of its concurrent invocations (SPEC PU21). */
@@ -57,6 +61,7 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
   if (typeof endpoints === 'string') throw new Error(endpoints);
   const deliverFunction = environment['VARVE_DELIVER_FUNCTION'] ?? '';
   const pushFunction = environment['VARVE_PUSH_FUNCTION'] ?? '';
+  const assistFunction = environment['VARVE_ASSIST_FUNCTION'] ?? '';
   const push = parsePushConfig({ flags: {}, environment }, { runsOn: 'stage' });
   if (push.kind === 'reject') throw new Error(push.reason);
   const access = parseAccessConfig(environment);
@@ -72,6 +77,8 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
     ...endpoints,
     ...(deliverFunction !== '' && { deliverFunction }),
     ...(pushFunction !== '' && { pushFunction }),
+    ...(assistFunction !== '' && { assistFunction }),
+    ...tableWriteUnits(environment),
     ...pushInvocations(environment),
     ...autoExpress(environment),
     push: push.config,
@@ -98,6 +105,14 @@ function pushInvocations(environment: Environment): Pick<FunctionSettings, 'push
   if (!value) return {};
   if (INVOCATIONS_PATTERN.test(value)) return { pushInvocations: Number(value) };
   throw new Error(`VARVE_PUSH_INVOCATIONS must be from 1 to 9999, not ${JSON.stringify(value)}`);
+}
+
+function tableWriteUnits(environment: Environment): Pick<FunctionSettings, 'tableWriteUnits'> {
+  const value = environment['VARVE_TABLE_WRITE_UNITS'] ?? '';
+  const units = Number(value);
+  if (units === 0) return {};
+  if (units > 0) return { tableWriteUnits: units };
+  throw new Error(`VARVE_TABLE_WRITE_UNITS must be 0 or more, not ${JSON.stringify(value)}`);
 }
 
 function autoExpress(environment: Environment): Pick<FunctionSettings, 'autoExpress'> {

@@ -1,5 +1,6 @@
 /** Opens the store on S3 and DynamoDB, without making any request. */
 import { openAws } from '../lib/aws/open-aws.ts';
+import type { InvokeAssist } from '../lib/ports/assistants.ts';
 import type { DirectReads } from '../lib/ports/direct-reads.ts';
 import type { Maintenance } from '../lib/ports/maintenance.ts';
 import type { StoreDependencies, StorePorts } from '../lib/ports/store-ports.ts';
@@ -12,6 +13,7 @@ export interface FunctionStore extends StorePorts {
   readonly wakeFlags: { clear(): Promise<boolean> };
   readonly waker: Waker;
   readonly maintenance: Maintenance;
+  readonly invokeAssist?: InvokeAssist | undefined;
   readonly directReads?: DirectReads;
 }
 

@@ -14,7 +14,7 @@ import { LIBRARIES, prebuiltConsole } from './build-console.ts';
 import { writeNotices } from './notices.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-export const FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
+export const FUNCTIONS = ['api', 'deliver', 'maintain', 'push', 'assist'] as const;
 
 export interface BuildOptions {
   readonly outdir: string;

@@ -29,7 +29,15 @@ export interface DelayedQuery {
   readonly limit: number;
 }
 
-export interface ReleaseOptions {
+/** Limits a release on a table. */
+export interface ReleaseScope {
+  /** Defaults to all shards. */
+  readonly shard?: number;
+  /** The release ends before a plan for more targets. */
+  readonly targetsMax?: number;
+}
+
+export interface ReleaseOptions extends ReleaseScope {
   nowMs(): number;
   /** Routes a prefix of the due messages using the current bindings. The rest are passed to a later call. */
   plan(due: readonly DueMessage[]): Promise<ReleasePlan>;
@@ -67,6 +75,8 @@ export interface ReleaseReport {
   readonly overdueMs: number;
   /** The next due time. Absent if no messages are delayed. */
   readonly nextDueMs?: number;
+  /** The release of one shard has left due messages, for lack of time or because of `targetsMax`. */
+  readonly isBehind?: true;
 }
 
 export interface OrphanOptions {

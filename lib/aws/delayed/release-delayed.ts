@@ -63,6 +63,8 @@ export async function releaseDelayed(
   dependencies: ReleaseDependencies,
   options: ReleaseOptions,
 ): Promise<ReleaseReport> {
+  if (options.shard !== undefined)
+    return await new ShardRun(dependencies, options.shard, options).run();
   const { clock } = dependencies.context;
   const reports: ReleaseReport[] = [];
   const runs: Promise<void>[] = [];
@@ -127,20 +129,23 @@ class ShardRun {
     this.#records = new RecordReader(context, this.#defer);
   }
 
-  async run(beforeBatch: () => void): Promise<ReleaseReport> {
+  async run(beforeBatch?: () => void): Promise<ReleaseReport> {
     let summary: ShardSummary = { firstDueMs: undefined };
     try {
       for (let stalled = 0; ; ) {
         const { position } = summary;
         summary = await this.#summarize();
-        if (!this.#hasWork(summary) || this.#options.signal.aborted) break;
-        beforeBatch();
+        if (!this.#hasWork(summary)) return this.#report(summary, 0);
+        if (this.#options.signal.aborted) break;
+        beforeBatch?.();
         stalled = summary.position === position ? stalled + 1 : 0;
         if (stalled >= STALLED_BATCHES_MAX) await this.#unblock(summary);
-        if (this.#isOthers(summary.plan) || (await this.#releaseBatch()) === 'taken')
+        const outcome = await this.#releaseBatch(summary);
+        if (outcome === 'too_wide') break;
+        if (outcome === 'taken')
           return { ...this.#report(summary, 0), nextDueMs: this.#options.nowMs() + YIELD_MS };
       }
-      return this.#report(summary, 0);
+      return { ...this.#report(summary, 0), isBehind: true };
     } catch (error) {
       this.#context.telemetry.error('release_failed', { shard: this.#shard, error });
       return this.#report(summary, 1);
@@ -205,7 +210,8 @@ class ShardRun {
   }
 
   /** Reads the shard before the messages, or a plan completed in between would be repeated. */
-  async #releaseBatch(): Promise<'taken' | undefined> {
+  async #releaseBatch(summary: ShardSummary): Promise<'taken' | 'too_wide' | undefined> {
+    if (this.#isOthers(summary.plan)) return 'taken';
     const { table } = this.#context;
     const item = await table.get(shardKey(this.#shard));
     const state = decodeShard(item);
@@ -216,6 +222,8 @@ class ShardRun {
     const listed = await this.#listDue();
     if (await this.#missesPredecessor(listed)) return;
     const next = withinOneCommit(withinOnePlan(listed));
+    const { targetsMax = Number.POSITIVE_INFINITY } = this.#options;
+    if (new Set(next.map(({ message }) => message.target.id)).size > targetsMax) return 'too_wide';
     const due = await this.#records.load(next, listed.slice(next.length));
     if (due === undefined || due.length === 0) return;
     const { count, postponed, ...routed } = await this.#options.plan(

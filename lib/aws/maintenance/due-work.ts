@@ -2,13 +2,20 @@
  * The maintenance schedule, sorted by due time so that no scan of streams is needed. A task is
  * written before the change that requires it: a crash may leave a spare task but never loses one.
  * The key is `D<shard>` / `<due ms, 12 hex digits><kind><stream id>`. Attributes: v a version
- * unique to each put, m a name.
+ * unique to each put, m a name, b when its backlog began.
  */
 import { type StreamId, streamId } from '../../core/log/ids.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
-import { bytesOf, bytesValue, textOf, textValue } from '../shared/attribute.ts';
+import {
+  bytesOf,
+  bytesValue,
+  numberOf,
+  numberValue,
+  textOf,
+  textValue,
+} from '../shared/attribute.ts';
 import type { Item, ItemKey, Table, TransactionStep } from '../shared/table.ts';
 import { queryPages } from '../shared/table-reads.ts';
 import { GRACE_MS } from '../streams/horizon.ts';
@@ -50,6 +57,8 @@ export interface DueWork {
   readonly dueMs: number;
   /** Set for super streams, which are keyed by name. */
   readonly name?: string;
+  /** A task that continues a backlog goes behind the others, but counts as late from this time (SPEC AS6). */
+  readonly sinceMs?: number | undefined;
 }
 
 export interface DueItem extends DueWork {
@@ -92,12 +101,13 @@ export function dueStep(context: DueContext, work: DueWork): TransactionStep {
 
 function dueItem(context: DueContext, work: DueWork): Item {
   const { k, s } = dueKey(work);
-  const { name } = work;
+  const { name, sinceMs } = work;
   return {
     k: textValue(k),
     s: textValue(s),
     v: bytesValue(mintUlid(context)),
     ...(name !== undefined && { m: textValue(name) }),
+    ...(sinceMs !== undefined && { b: numberValue(sinceMs) }),
   };
 }
 
@@ -131,24 +141,41 @@ const PAGES_MAX = 8;
 /** More than one run can do. */
 const TASKS_PER_KIND_MAX = 2_000;
 
+export interface DueSearch {
+  /** Skips the tasks that were due earlier. */
+  readonly fromMs?: number;
+  /** Reads only the shards of these streams. */
+  readonly streamIds?: readonly StreamId[];
+  /** Asked before each further page of a shard. */
+  readonly hasTime?: () => boolean;
+}
+
 /** The oldest tasks of each kind in each shard. Reads past a backlog of one kind, so that it hides no other. */
-export async function findDue(table: Table, nowMs: number): Promise<readonly DueItem[]> {
-  const to = `${timeText(nowMs)}~`;
+export async function findDue(
+  table: Table,
+  nowMs: number,
+  { fromMs, streamIds, hasTime = () => true }: DueSearch = {},
+): Promise<readonly DueItem[]> {
+  const range = {
+    to: `${timeText(nowMs)}~`,
+    ...(fromMs !== undefined && { from: timeText(fromMs) }),
+  };
   const readShard = async (shard: number) => {
     const found: DueItem[] = [];
     const counts = new Map<DueKind, number>();
     let pages = 0;
-    for await (const items of queryPages(table, { k: `D${shard}`, to })) {
+    for await (const items of queryPages(table, { k: `D${shard}`, ...range })) {
       for (const due of items.flatMap((item) => decodeDue(item) ?? [])) {
         const count = counts.get(due.kind) ?? 0;
         counts.set(due.kind, count + 1);
         if (count < TASKS_PER_KIND_MAX) found.push(due);
       }
-      if (++pages === PAGES_MAX) break;
+      if (++pages === PAGES_MAX || !hasTime()) break;
     }
     return found;
   };
-  return (await Promise.all(Array.from({ length: SHARDS }, (_, shard) => readShard(shard)))).flat();
+  const shards = streamIds?.map(shardOf) ?? Array.from({ length: SHARDS }, (_, shard) => shard);
+  return (await Promise.all(Array.from(new Set(shards), readShard))).flat();
 }
 
 /** Fit in one read unit. */
@@ -176,12 +203,15 @@ export async function cancelDue(table: Table, work: DueWork): Promise<void> {
 
 function dueKey({ kind, streamId: id, dueMs }: DueWork): ItemKey {
   const letter = Object.entries(KINDS).find(([, name]) => name === kind)?.[0] ?? '';
-  const shard = Number.parseInt(id.slice(-1), 16) % SHARDS;
-  return { k: `D${shard}`, s: `${timeText(dueMs)}${letter}${id}` };
+  return { k: `D${shardOf(id)}`, s: `${timeText(dueMs)}${letter}${id}` };
+}
+
+function shardOf(id: StreamId): number {
+  return Number.parseInt(id.slice(-1), 16) % SHARDS;
 }
 
 /** Skips task kinds written by a newer version. */
-function decodeDue(item: Item): DueItem | undefined {
+export function decodeDue(item: Item): DueItem | undefined {
   const key = { k: textOf(item, 'k'), s: textOf(item, 's') };
   const letter = key.s.charAt(TIME_DIGITS);
   if (!Object.hasOwn(KINDS, letter)) return undefined;
@@ -192,6 +222,7 @@ function decodeDue(item: Item): DueItem | undefined {
     streamId: streamId(key.s.slice(TIME_DIGITS + 1)),
     dueMs: Number.parseInt(key.s.slice(0, TIME_DIGITS), 16),
     ...(item['m'] !== undefined && { name: textOf(item, 'm') }),
+    ...(item['b'] !== undefined && { sinceMs: numberOf(item, 'b') }),
   };
 }
 

@@ -76,10 +76,10 @@ export class ReplacementGuard {
     };
     return {
       ...maintenance,
-      run: async (signal) => {
+      run: async (signal, sharing) => {
         // Work that deletes nothing need not wait for a readable record.
         const unread = await this.#refuseIfReplaced().then(() => 0, failure);
-        const report = await maintenance.run(signal);
+        const report = await maintenance.run(signal, sharing);
         const unnamed = await this.#ensureName().then(() => 0, failure);
         const copied = await this.#refuseIfCopy().then(() => 0, failure);
         return { ...report, failed: report.failed + unread + unnamed + copied };

@@ -1,4 +1,5 @@
 /** Implements Table and Objects with the AWS SDK. Clients are created on the first call. */
+import type { InvokeAssist } from '../../ports/assistants.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Meter } from '../../ports/meter.ts';
 import type { Random } from '../../ports/random.ts';
@@ -8,7 +9,7 @@ import { createAwsCalls, type RetryLimits } from './aws-call.ts';
 import { type AwsSettings, createAwsClients, settingsFor } from './aws-clients.ts';
 import { createAwsMetrics } from './aws-metrics.ts';
 import { createDynamoTable } from './dynamo-table.ts';
-import { createInvoke } from './invoke-function.ts';
+import { createInvoke, createInvokeAssist } from './invoke-function.ts';
 import { createS3Objects, type S3Options } from './s3-objects.ts';
 
 export interface AwsOptions extends AwsSettings {
@@ -30,6 +31,7 @@ export interface Aws {
   readonly s3: S3Options;
   /** Returns a function that invokes the Lambda function asynchronously. */
   invoke(functionName: string): (event?: string) => Promise<void>;
+  invokeAssist(functionName: string): InvokeAssist;
   throttledMs(): number;
   tableTimeMs(): number;
   /** Closes connections and fails requests that are waiting to retry. */
@@ -45,18 +47,18 @@ export function createAws(options: AwsOptions): Aws {
   const s3 = { client: clients.s3, bucket, calls, metrics, clock };
   const tableNamed = (name: string): Table =>
     createDynamoTable({ client: clients.dynamodb, table: name, calls, metrics });
+  const lambda = {
+    region,
+    ...(endpoint !== undefined && { endpoint }),
+    credentials: clients.credentials,
+  };
   return {
     table: tableNamed(table),
     tableNamed,
     objects: createS3Objects(s3),
     s3,
-    invoke: (functionName) =>
-      createInvoke({
-        functionName,
-        region,
-        ...(endpoint !== undefined && { endpoint }),
-        credentials: clients.credentials,
-      }),
+    invoke: (functionName) => createInvoke({ functionName, ...lambda }),
+    invokeAssist: (functionName) => createInvokeAssist({ functionName, ...lambda }),
     throttledMs: calls.throttledMs,
     tableTimeMs: clients.tableTimeMs,
     close() {

@@ -1,5 +1,7 @@
 /** Invokes a Lambda function with one signed request. */
 import { awsPartition } from '../../core/aws-partition.ts';
+import type { InvokeAssist } from '../../ports/assistants.ts';
+import { asFields } from '../../wire/fields.ts';
 import { InvokeRefused } from '../shared/retry-invoke.ts';
 import { type Credentials, createSigner, type Post, sendPost } from './signed-post.ts';
 
@@ -41,5 +43,23 @@ export function createInvoke(options: InvokeOptions): (event?: string) => Promis
     if (status >= 200 && status < 300) return;
     const Failure = status === 403 || status === 404 ? InvokeRefused : Error;
     throw new Failure(`invoking ${functionName} failed with status ${status}`);
+  };
+}
+
+const QUOTED_CHARACTERS_MAX = 300;
+
+export function createInvokeAssist(options: InvokeOptions): InvokeAssist {
+  const { functionName } = options;
+  const sign = createInvokeSigner(options);
+  return async (event, timeoutMs) => {
+    const post = await sign({ functionName, type: 'RequestResponse', body: JSON.stringify(event) });
+    const { status, text } = await sendPost(post, timeoutMs);
+    if (status === 429) return undefined;
+    // A function that fails or is killed also has status 200, with a description of the error.
+    const { done, failed, overdueMs } = asFields(status === 200 && text && JSON.parse(text));
+    if (typeof done === 'number' && typeof failed === 'number' && typeof overdueMs === 'number')
+      return { done, failed, overdueMs };
+    const quoted = text.slice(0, QUOTED_CHARACTERS_MAX);
+    throw new Error(`${functionName} returned no report, with status ${status}: ${quoted}`);
   };
 }

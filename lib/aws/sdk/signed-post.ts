@@ -36,6 +36,8 @@ export interface PostResponse {
 
 /** Short, because a request to the API waits for the call. */
 const TIMEOUT_MS = 2_000;
+/** A long call must not spend its whole timeout on an endpoint that it cannot reach. */
+const SEND_MS_MAX = 5_000;
 
 let pool: ConnectionPool | undefined;
 
@@ -62,14 +64,19 @@ export function createSigner(options: SignerOptions): (post: Post) => Promise<Po
 }
 
 /** Does not retry. */
-export function sendPost(post: Post): Promise<PostResponse> {
-  pool ??= createConnectionPool(createSystemClock());
+export function sendPost(post: Post, timeoutMs = TIMEOUT_MS): Promise<PostResponse> {
+  const clock = createSystemClock();
+  pool ??= createConnectionPool(clock);
   const { httpAgent, httpsAgent } = pool.agents;
   const agent = post.url.protocol === 'https:' ? httpsAgent : httpAgent;
   return pool.middleware(async ({ url, headers, body }: Post) => {
-    const options = { method: 'POST', headers, agent, signal: AbortSignal.timeout(TIMEOUT_MS) };
+    const options = { method: 'POST', headers, agent, signal: AbortSignal.timeout(timeoutMs) };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(url, options, resolve).on('error', reject).end(body);
+      const sent = request(url, options, resolve).on('error', reject);
+      const cancel = clock.alarm(SEND_MS_MAX, () =>
+        sent.destroy(new Error(`${url.host} took no request within ${SEND_MS_MAX} ms`)),
+      );
+      sent.on('finish', cancel).on('close', cancel).end(body);
     });
     return {
       status: response.statusCode ?? 0,

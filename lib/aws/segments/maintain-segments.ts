@@ -16,6 +16,8 @@ import { sealedFrom } from './stream-segments.ts';
 export interface SegmentMaintenance {
   /** When to run again. */
   readonly againMs?: number;
+  /** When the oldest segment that awaits packing was sealed. */
+  readonly sinceMs?: number | undefined;
   /** The task must stay as it is, for a later run. A new one would be dated by a clock that is in doubt. */
   readonly isWaiting?: true;
   /** The tail's new work version, if messages were dropped. */
@@ -42,6 +44,7 @@ export async function maintainSegments(
   const againMs = dueTimes.length > 0 ? { againMs: Math.min(...dueTimes) } : {};
   return {
     ...againMs,
+    sinceMs: packing.sinceMs,
     ...(retained?.isWaiting && { isWaiting: true }),
     ...advancedVersion(stream, retained),
   };

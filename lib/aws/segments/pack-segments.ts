@@ -8,6 +8,7 @@ import type { StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { Ulid } from '../../format/ulid.ts';
 import type { AwsContext } from '../aws-context.ts';
+import type { RunContext } from '../maintenance/run-context.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
 import { bytesValue, numberOf, numberValue } from '../shared/attribute.ts';
 import type { Item } from '../shared/table.ts';
@@ -21,10 +22,14 @@ import { sealedSegments } from './stream-segments.ts';
 
 /** Each takes a few seconds, and other streams are waiting. */
 const PIECES_PER_RUN = 4;
+/** A scan saves its position whenever it has passed this many packed segments. */
+const SEGMENTS_PER_SAVE = 1_000;
 
 interface Packed {
   /** When to continue, if work remains. */
   readonly againMs?: number;
+  /** When the segment that it continues with was sealed. */
+  readonly sinceMs?: number | undefined;
   /** The end of the highest packed segment. */
   readonly packedTo: number;
 }
@@ -43,7 +48,7 @@ export async function packSegments(context: AwsContext, stream: CachedStream): P
 async function packScanned(
   context: AwsContext,
   stream: CachedStream,
-  { from, packedTo }: Scanned,
+  { from, packedTo, triedEnd }: Scanned,
 ): Promise<Packed> {
   const { streamId } = stream.tail;
   if (from === undefined) return { packedTo };
@@ -51,7 +56,7 @@ async function packScanned(
   if (lease.kind === 'gone') return { packedTo };
   if (lease.kind === 'taken') return { packedTo, againMs: lease.untilMs };
   try {
-    return await packFrom(context, stream, { from, packedTo });
+    return await packFrom(context, stream, { from, packedTo, triedEnd });
   } finally {
     await endLease(context, streamId, lease.holder);
   }
@@ -65,6 +70,7 @@ interface Scanned {
   readonly from: number | undefined;
   readonly packedTo: number;
   readonly sealedEnd: number;
+  readonly triedEnd: number;
 }
 
 /** Scans from the recorded packed end, which a crashed packer may have left behind. */
@@ -77,20 +83,54 @@ async function scanSegments(context: AwsContext, stream: CachedStream): Promise<
     undefined,
     false,
   ];
-  for await (const segment of sealedSegments(
-    context.table,
-    streamId,
-    Math.max(first, recordedEnd),
-  )) {
+  const triedEnd = control?.['pt'] === undefined ? 0 : numberOf(control, 'pt');
+  const range = { from: Math.max(first, recordedEnd), triedEnd };
+  for await (const segment of segmentsToTry(context, streamId, range)) {
     if (segment.packedMs === undefined) unpacked ??= segment.first;
     else packedTo = segment.end;
-    isWanted ||= isToBePacked(context, stream, segment);
+    isWanted = isToBePacked(context, stream, segment);
+    if (isWanted || (unpacked !== undefined && expiresWithinGrace(stream))) break;
   }
   if (unpacked === undefined && packedTo > recordedEnd) {
     await advancePackedEnd(context, streamId, packedTo);
   }
   const sealedEnd = control === undefined ? 0 : numberOf(control, 'se');
-  return { from: isWanted ? unpacked : undefined, packedTo, sealedEnd };
+  return { from: isWanted ? unpacked : undefined, packedTo, sealedEnd, triedEnd };
+}
+
+interface ScanRange {
+  readonly from: number;
+  /** Attribute `pt`. Every segment below it is packed, or could not be packed when it was tried. */
+  readonly triedEnd: number;
+}
+
+/**
+ * Yields the segments up to the first unpacked one, and then those from `triedEnd` on. A segment with a lost chunk holds
+ * back the packed end, so every later segment would otherwise be read again at each seal.
+ */
+async function* segmentsToTry(
+  context: AwsContext,
+  streamId: StreamId,
+  { from, triedEnd }: ScanRange,
+): AsyncGenerator<SealedSegment> {
+  const { table } = context;
+  let segments = sealedSegments(table, streamId, from);
+  let position: Position = 'pe';
+  let passed = 0;
+  for (let next = await segments.next(); !next.done; next = await segments.next()) {
+    const { packedMs, end } = next.value;
+    yield next.value;
+    if (packedMs === undefined) {
+      position = 'pt';
+      if (end < triedEnd) segments = sealedSegments(table, streamId, triedEnd);
+    } else if (++passed % SEGMENTS_PER_SAVE === 0)
+      await advancePosition(context, streamId, { position, end });
+  }
+}
+
+function expiresWithinGrace({ settings }: CachedStream): boolean {
+  const { max_age } = effectiveSettings(settings);
+  return max_age !== null && max_age <= GRACE_MS;
 }
 
 export function recordedPackedEnd(control: Item | undefined): number {
@@ -112,22 +152,37 @@ function isToBePacked(
 async function packFrom(
   context: AwsContext,
   stream: CachedStream,
-  { from, packedTo: before }: { readonly from: number; readonly packedTo: number },
+  { from, triedEnd, packedTo: before }: ScanRange & { readonly packedTo: number },
 ): Promise<Packed> {
   const { streamId } = stream.tail;
   let [left, isComplete, packedTo] = [PIECES_PER_RUN, true, before];
-  for await (const found of sealedSegments(context.table, streamId, from)) {
+  for await (const found of segmentsToTry(context, streamId, { from, triedEnd })) {
     const { segment, pieces, isBudgetSpent } = await packOne(context, stream, { found, left });
     left -= pieces;
-    if (isBudgetSpent) return { packedTo, againMs: context.clock.nowMs() };
+    if (isBudgetSpent) {
+      const sinceMs = await sealedMs(context, stream, found);
+      return { packedTo, sinceMs, againMs: context.clock.nowMs() };
+    }
     const isPacked = segment === undefined || segment.packedMs !== undefined;
     if (isPacked) packedTo = found.end;
-    isComplete &&= isPacked;
+    const hasSkipped = from < triedEnd && found.end > triedEnd;
+    isComplete &&= isPacked && !hasSkipped;
     // Defensive: a segment stays incomplete only if it was dropped concurrently.
     if (isComplete) await advancePackedEnd(context, streamId, found.end);
   }
   if (isComplete || (await isOvertaken(context, stream))) return { packedTo };
   return { packedTo, againMs: context.clock.nowMs() + GRACE_MS };
+}
+
+/** The publish that opens a segment seals the previous one, whose own messages can be much older. */
+async function sealedMs(
+  context: AwsContext,
+  { tail }: CachedStream,
+  { end }: SealedSegment,
+): Promise<number | undefined> {
+  const isNewest = tail.segment?.first === end;
+  const next = isNewest ? tail.segment : await loadSegment(context, tail.streamId, end);
+  return next?.firstTimeMs;
 }
 
 interface PackedOne {
@@ -172,17 +227,24 @@ async function loadSegment(
 }
 
 /** Every segment that ends at or below attribute `pe` is packed or dropped. */
-async function advancePackedEnd(
+function advancePackedEnd(context: AwsContext, streamId: StreamId, end: number): Promise<void> {
+  return advancePosition(context, streamId, { position: 'pe', end });
+}
+
+/** The attributes of the packed end and the tried end. */
+type Position = 'pe' | 'pt';
+
+async function advancePosition(
   { table }: AwsContext,
   streamId: StreamId,
-  end: number,
+  { position, end }: { readonly position: Position; readonly end: number },
 ): Promise<void> {
   await table.update(
     {
       key: controlKey(streamId),
-      update: 'SET #pe = :end',
-      // A packed end that moved back would only cause packed segments to be read again.
-      condition: 'attribute_exists(#k) AND (attribute_not_exists(#pe) OR #pe < :end)',
+      update: `SET #${position} = :end`,
+      // A position that moved back would only cause packed segments to be read again.
+      condition: `attribute_exists(#k) AND (attribute_not_exists(#${position}) OR #${position} < :end)`,
       values: { ':end': numberValue(end) },
     },
     'monotonic',
@@ -226,8 +288,13 @@ async function takeLease(context: AwsContext, streamId: StreamId): Promise<Lease
   return { kind: 'taken', untilMs: Math.min(numberOf(result.item, 'lu'), nowMs + LEASE_MS) };
 }
 
-async function endLease({ table }: AwsContext, streamId: StreamId, holder: Ulid): Promise<void> {
-  await table.update(
+/** Also after an interruption, or the next packer would have to wait for the lease to expire. */
+async function endLease(
+  { table, lastingTable = table }: RunContext,
+  streamId: StreamId,
+  holder: Ulid,
+): Promise<void> {
+  await lastingTable.update(
     {
       key: controlKey(streamId),
       update: 'REMOVE #lo, #lu',

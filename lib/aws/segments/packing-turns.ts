@@ -17,7 +17,8 @@ export interface PieceSize {
 }
 
 export class PackingTurns {
-  readonly #slots = new Slots(SLOTS);
+  #slots = new Slots(SLOTS);
+  #signal: AbortSignal | undefined;
   readonly #memoryShare: number;
 
   /** Less memory also means less CPU time, so pieces weigh more by both measures. */
@@ -25,14 +26,29 @@ export class PackingTurns {
     this.#memoryShare = memoryShare;
   }
 
+  /** The same turns, for work that stops waiting when the signal aborts. */
+  until(signal: AbortSignal): PackingTurns {
+    const turns = new PackingTurns(this.#memoryShare);
+    turns.#slots = this.#slots;
+    turns.#signal = signal;
+    return turns;
+  }
+
   /** A small piece never waits. */
   async run<Result>({ objects, bytes }: PieceSize, pack: () => Promise<Result>): Promise<Result> {
     const slots = Math.max(SLOTS_FOR_OBJECTS * objects, SLOTS_FOR_BYTES * Math.min(bytes, 1));
     const weight = Math.ceil(slots / this.#memoryShare);
     if (weight <= 1) return await pack();
-    // A rejection inside the slots would fail every later piece.
-    const [outcome] = await this.#slots.run(() => Promise.allSettled([pack()]), weight);
-    if (outcome.status === 'rejected') throw outcome.reason;
-    return outcome.value;
+    const signal = this.#signal;
+    signal?.throwIfAborted();
+    return await new Promise((resolve, reject) => {
+      const giveUp = (): void => reject(signal?.reason);
+      signal?.addEventListener('abort', giveUp);
+      // A rejection inside the slots would fail every later piece.
+      void this.#slots.run(async () => {
+        signal?.removeEventListener('abort', giveUp);
+        if (!signal?.aborted) await pack().then(resolve, reject);
+      }, weight);
+    });
   }
 }

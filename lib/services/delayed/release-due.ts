@@ -19,7 +19,7 @@ import { MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
 import { isQueueId } from '../../core/queues/queue.ts';
 import { isRegulated } from '../../core/queues/queue-state.ts';
 import { corruptError, ignoreCorrupt, isCorrupt } from '../../ports/store-error.ts';
-import type { DueMessage, Released, ReleaseReport } from '../../ports/timers.ts';
+import type { DueMessage, Released, ReleaseReport, ReleaseScope } from '../../ports/timers.ts';
 import type { Components } from '../components.ts';
 import { loadRoutes } from '../exchanges/load-routes.ts';
 import { NEVER_DELAY, routedMessages } from '../exchanges/routed-batch.ts';
@@ -44,11 +44,13 @@ type Graphs = ReadonlyMap<string, RoutingGraph | 'damaged' | undefined>;
 export async function releaseDue(
   components: Components,
   signal: AbortSignal,
+  scope: ReleaseScope = {},
 ): Promise<ReleaseReport> {
   const { timers, clock } = components;
   const queues = new Set<StreamName>();
   let lateMs = 0;
   const report = await timers.release({
+    ...scope,
     nowMs: () => clock.nowMs(),
     async plan(due) {
       const plan = await planDueMessages(components, due);

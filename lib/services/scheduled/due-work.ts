@@ -1,5 +1,6 @@
 /** The work that has deadlines. A server and the `deliver` function both run each kind in a loop of its own. */
 
+import type { ReleaseScope } from '../../ports/timers.ts';
 import type { Components } from '../components.ts';
 import { releaseDue } from '../delayed/release-due.ts';
 import { expireLeases, hasTimedCheck } from '../groups/expire-leases.ts';
@@ -37,15 +38,20 @@ export interface DueWork {
 
 export const AFTER_FAILURE_MS = 1_000;
 
-export const DELAYED_MESSAGES: DueWork = {
-  overdueField: 'overdue_ms',
-  failure: 'release_failed',
-  alarm: ({ dueAlarm }) => dueAlarm,
-  async run(components, _untilMs, signal) {
-    const { released, ...report } = await releaseDue(components, signal);
-    return { done: released, ...report, isBlocked: report.failed > 0 };
-  },
-};
+export function delayedMessages(scope?: ReleaseScope): DueWork {
+  return {
+    overdueField: 'overdue_ms',
+    failure: 'release_failed',
+    alarm: ({ dueAlarm }) => dueAlarm,
+    async run(components, _untilMs, signal) {
+      const { released, ...report } = await releaseDue(components, signal, scope);
+      const rest = report.isBehind && { nextDueMs: components.clock.nowMs() };
+      return { done: released, ...report, ...rest, isBlocked: report.failed > 0 };
+    },
+  };
+}
+
+export const DELAYED_MESSAGES = delayedMessages();
 
 export const SCHEDULES: DueWork = {
   overdueField: 'overdue_ms',
@@ -60,15 +66,19 @@ export const SCHEDULES: DueWork = {
   },
 };
 
-const GROUP_CHECKS: DueWork = {
+export const GROUP_CHECKS: DueWork = {
   overdueField: 'checks_overdue_ms',
   failure: 'leases_failed',
   alarm: ({ leaseAlarm }) => leaseAlarm,
-  run: expireLeases,
+  async run(components, untilMs, signal) {
+    const pass = await expireLeases(components, untilMs, signal);
+    const isDue = pass.nextDueMs !== undefined && pass.nextDueMs <= components.clock.nowMs();
+    return signal.aborted && isDue ? { ...pass, isBehind: true } : pass;
+  },
   isUrgent: hasTimedCheck,
 };
 
-const PUSH_WAKE_UPS: DueWork = {
+export const PUSH_WAKE_UPS: DueWork = {
   overdueField: 'push_overdue_ms',
   failure: 'push_failed',
   alarm: ({ pushAlarm }) => pushAlarm,

@@ -7,15 +7,18 @@ const EVENT_AGE_MS_MAX = 60_000;
 const FAILURE_MS = 200;
 
 export function createAccount({ clock, sleep }) {
-  const running = { api: 0, deliver: 0, maintain: 0, push: 0, target: 0 };
+  const running = { api: 0, assist: 0, deliver: 0, maintain: 0, push: 0, target: 0 };
   const outages: { prefix: string; untilMs: number }[] = [];
   const account = {
     quota: Number.POSITIVE_INFINITY,
+    /** Reserved concurrency, by function. */
+    reserved: {},
     peak: { ...running },
     invocations: { ...running },
     /** Returns the function that ends the invocation, or undefined if Lambda throttles it. */
     occupy(name: keyof typeof running) {
       if (Object.values(running).reduce((sum, n) => sum + n) >= account.quota) return undefined;
+      if (running[name] >= account.reserved[name]) return undefined;
       account.invocations[name]++;
       account.peak[name] = Math.max(account.peak[name], ++running[name]);
       return () => running[name]--;

@@ -4,7 +4,7 @@ import { parse } from 'yaml';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 
-export type FunctionName = 'api' | 'deliver' | 'maintain' | 'push';
+export type FunctionName = 'api' | 'assist' | 'deliver' | 'maintain' | 'push';
 
 export interface DeployedFunction {
   readonly timeoutMs: number;
@@ -12,6 +12,8 @@ export interface DeployedFunction {
   readonly everyMs: number | undefined;
   /** Whether its environment names the deliver function. */
   readonly wakes: boolean;
+  /** Whether its environment names the assist function. */
+  readonly shares: boolean;
   allows(action: string, resource: string): boolean;
 }
 
@@ -80,6 +82,7 @@ export function deployedFunction(name: FunctionName): DeployedFunction {
     timeoutMs: 1_000 * timeout,
     everyMs: minutes === undefined ? undefined : 60_000 * Number(minutes),
     wakes: Boolean(variables.VARVE_DELIVER_FUNCTION),
+    shares: Boolean(variables.VARVE_ASSIST_FUNCTION),
     allows: (action, resource) =>
       grants.some(({ actions, resources }) => actions.test(action) && resources.test(resource)),
   };

@@ -30,7 +30,7 @@ const BACKOFFS = { conflict: [10, 200], throttled: [50, 1_000] };
 const CONTENTION_MS_MAX = 5_000;
 const API_MEMORY_MB = 1_024;
 
-export function createFleet(seed: number, { callMs = CALL_MS } = {}) {
+export function createFleet(seed: number, { callMs = CALL_MS, withCpu = withCpuTime } = {}) {
   const { clock, run } = virtualTime();
   const [draw, chance] = [createDraw(seed), seededRandom(seed)];
   const [table, objects] = [createMemoryTable(), createMemoryObjects()];
@@ -96,7 +96,7 @@ export function createFleet(seed: number, { callMs = CALL_MS } = {}) {
       memoryMb,
       throttledMs: () => seen.throttled,
     };
-    return withCpuTime({ clock, sleep }, stores, { callMs, memoryMb });
+    return withCpu({ clock, sleep }, stores, { callMs, memoryMb });
   }
   const instance = (stores = connect()) => open(stores).components;
   return {

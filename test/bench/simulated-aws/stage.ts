@@ -1,15 +1,17 @@
 /**
  * A deployed stage on the fleet model: `deliver` and `maintain` run on their schedules and under their timeouts, a
- * wake-up invokes `deliver`, and each function can make only the calls that its role allows.
+ * wake-up invokes `deliver`, both can call `assist`, and each function can make only the calls that its role allows.
  */
+
+import { parseAssistEvent, runAssistJob } from '../../../functions/assist-job.ts';
 import { deliverMessages } from '../../../functions/deliver-messages.ts';
-import { StoreError } from '../../../lib/ports/store-error.ts';
+import { maintainStore } from '../../../functions/maintain-store.ts';
+import { RunAssistants } from '../../../functions/run-assistants.ts';
+import { StoreError, unavailableError } from '../../../lib/ports/store-error.ts';
 import { CPU_MS, computingMs, elapsedMs, initMs } from '../../../lib/programs/cost/function-cpu.ts';
 import { INVOKE_LATENCY as INVOKE } from '../../../lib/programs/cost/store-latency.ts';
 import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
 import type { Components } from '../../../lib/services/components.ts';
-import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
-import { withPolicyRollout } from '../../../lib/services/policies/change-policies.ts';
 import { reportTargets } from '../../../lib/services/push/report-targets.ts';
 import { runInvocation } from '../../../lib/services/push/start-runners.ts';
 import { createAccount } from './account.ts';
@@ -36,26 +38,37 @@ const COLD_PUSH_MS = Math.round(
 );
 
 const WORK = {
-  async deliver(instance, signal) {
-    const summary = await deliverMessages(instance, signal);
+  assist: (instance, signal, { event }) => runAssistJob(instance, parseAssistEvent(event), signal),
+  async deliver(instance, signal, { assistants }) {
+    const summary = await deliverMessages(instance, signal, assistants);
     await reportTargets(instance, signal);
     return summary;
   },
-  push: (instance, abandon, invocation) =>
-    runInvocation(instance, { ...invocation, abandon }).then(() => ({})),
-  maintain: ({ store, components }, signal) =>
-    withPolicyRollout(withOrphanRemoval(store.maintenance, components), components).run(signal),
+  push: (instance, abandon, { event }) =>
+    runInvocation(instance, { ...event, abandon }).then(() => ({})),
+  maintain: (instance, signal, { assistants }) => maintainStore(instance, signal, assistants),
 };
 
 export function createStage(
   seed: number,
-  { pushInvocations, autoExpress, callMs = CALL_MS, claimingMs = 540_000, isPushCold = false } = {},
+  {
+    pushInvocations,
+    autoExpress,
+    callMs = CALL_MS,
+    claimingMs = 540_000,
+    isPushCold = false,
+    maintainMemoryMb = STAGE.maintainMemoryMb,
+    withCpu,
+  } = {},
 ) {
-  const fleet = createFleet(seed, { callMs });
+  const fleet = createFleet(seed, { callMs, withCpu });
+  const settings = { pushInvocations };
+  const memoryOf = (name: FunctionName) =>
+    name === 'maintain' || name === 'assist' ? maintainMemoryMb : STAGE[`${name}MemoryMb`];
   const { clock } = fleet;
   const account = createAccount(fleet);
   const functions = Object.fromEntries(
-    (['api', 'deliver', 'maintain', 'push'] as const).map((name) => [
+    (['api', 'assist', 'deliver', 'maintain', 'push'] as const).map((name) => [
       name,
       { ...deployedFunction(name), idle: [], running: new Set(), endedMs: 0, overdueMs: 0 },
     ]),
@@ -69,8 +82,8 @@ export function createStage(
     if (!isUnavailable(error)) bugs.push(error);
   };
 
-  function start(name: FunctionName, stores = fleet.connect(STAGE[`${name}MemoryMb`])) {
-    const { allows, wakes } = functions[name];
+  function start(name: FunctionName, stores = fleet.connect(memoryOf(name))) {
+    const { allows, wakes, shares } = functions[name];
     const admit = async (calls: Call[]) => {
       if (instance.isKilled) await new Promise(() => {});
       if (calls.some(([action]) => account.isDown(action))) await account.fail();
@@ -107,36 +120,68 @@ export function createStage(
       telemetry: { error: (_, { error }) => logError(error), warn: () => {} },
       ...(wakes && { wakeDeliverer }),
     });
+    if (shares)
+      instance.store.invokeAssist = async (event, timeoutMs) => {
+        await admit([invokeOf('assist')]);
+        return await callAssist(event, timeoutMs);
+      };
     return instance;
   }
 
+  /** An asynchronous invocation. */
   async function invoke(name: keyof typeof WORK, event?: object): Promise<void> {
     const release = account.occupy(name) ?? (await account.retryEvent(name));
-    if (!release) return;
+    if (release) await execute(name, event, release);
+  }
+
+  async function callAssist(event: object, timeoutMs: number) {
+    const release = account.occupy('assist');
+    await fleet.sleep(INVOKE.callMs);
+    if (!release) return undefined;
+    const report = await new Promise((resolve) => {
+      clock.alarm(timeoutMs, resolve);
+      void execute('assist', JSON.parse(JSON.stringify(event)), release).then(resolve);
+    });
+    if (report === undefined) throw unavailableError('assist returned no report');
+    return report;
+  }
+
+  /** Returns undefined if the function fails or is killed. */
+  async function execute(name: keyof typeof WORK, event: object | undefined, release: () => void) {
     const deployed = functions[name];
+    const isCold = deployed.idle.length === 0;
     const instance = deployed.idle.pop() ?? start(name);
-    const run = { beganMs: clock.elapsedMs() };
-    const end = () => {
-      if (!deployed.running.delete(run)) return;
-      deployed.endedMs += clock.elapsedMs() - run.beganMs;
-      release();
+    const killed = Promise.withResolvers<void>();
+    const run = {
+      beganMs: clock.elapsedMs(),
+      kill() {
+        instance.isKilled = true;
+        killed.resolve();
+      },
     };
     deployed.running.add(run);
+    if (isCold && name === 'assist')
+      await fleet.sleep(initMs('other') + elapsedMs(CPU_MS.firstInvocation.other, memoryOf(name)));
     const stop = new AbortController();
+    const leftMs = deployed.timeoutMs - RESERVED_MS;
     const cancels = [
-      clock.alarm(deployed.timeoutMs - RESERVED_MS, () => stop.abort()),
+      clock.alarm(leftMs, () => stop.abort()),
       clock.alarm(deployed.timeoutMs, () => {
-        instance.isKilled = true;
         counts.timeouts++;
-        end();
+        run.kill();
       }),
     ];
-    await WORK[name](instance, stop.signal, event).then(({ overdueMs = 0, overdue = {} }) => {
-      deployed.overdueMs = Math.max(deployed.overdueMs, overdueMs, ...Object.values(overdue));
-    }, logError);
+    const assistants = new RunAssistants({ ...instance, settings }, leftMs);
+    const work = WORK[name](instance, stop.signal, { event, assistants }).catch(logError);
+    const report = await Promise.race([work, killed.promise]);
+    const { overdueMs = 0, overdue = {} } = report ?? {};
+    deployed.overdueMs = Math.max(deployed.overdueMs, overdueMs, ...Object.values(overdue));
     for (const cancel of cancels) cancel();
-    end();
+    deployed.running.delete(run);
+    deployed.endedMs += clock.elapsedMs() - run.beganMs;
+    release();
     if (!instance.isKilled) deployed.idle.push(instance);
+    return report;
   }
 
   function schedule(name: keyof typeof WORK, inMs: number): void {
@@ -158,12 +203,15 @@ export function createStage(
     account,
     push,
     busySeconds,
+    provision(units: number, savedMs?: number) {
+      settings.tableWriteUnits = units;
+      fleet.provision(units, savedMs);
+    },
+    /** Kills the function's oldest invocation, which must exist. */
+    kill: (name: FunctionName) => functions[name].running.values().next().value.kill(),
     /** Of all functions but the API. */
     gibSeconds: () =>
-      Object.keys(WORK).reduce(
-        (sum, name) => sum + busySeconds(name) * STAGE[`${name}MemoryMb`],
-        0,
-      ) / 1_024,
+      Object.keys(WORK).reduce((sum, name) => sum + busySeconds(name) * memoryOf(name), 0) / 1_024,
     /** Takes effect after the next run. */
     maintainEvery(ms: number) {
       functions.maintain.everyMs = ms;
@@ -195,6 +243,7 @@ export function createStage(
       return {
         'deliver s/min': busySeconds('deliver') / minutes,
         'maintain s/min': busySeconds('maintain') / minutes,
+        'assist s/min': busySeconds('assist') / minutes,
         'deliver reports overdue s': functions.deliver.overdueMs / 1_000,
         'maintain reports overdue s': functions.maintain.overdueMs / 1_000,
         ...counts,

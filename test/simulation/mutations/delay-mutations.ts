@@ -296,9 +296,9 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 100,
     patches: [
       {
-        file: 'lib/aws/maintenance/aws-maintenance.ts',
+        file: 'lib/aws/maintenance/perform-task.ts',
         find: 'await requestOrphanScan(table, tombstone.streamId);',
-        replace: '',
+        replace: ';',
       },
     ],
   },

@@ -62,9 +62,9 @@ export const KEY_INDEX_MUTATIONS: readonly Mutation[] = [
     'indexes',
   ]),
   mutation('index-for-ever', 'keeps the task although nothing is left to index', [
-    'lib/aws/maintenance/aws-maintenance.ts',
-    "if (item.kind === 'keys') await indexKeys(context, stream);",
-    "if (item.kind === 'keys') await putDue(context, { ...item, dueMs: context.clock.nowMs() + 60_000 });",
+    'lib/aws/maintenance/perform-task.ts',
+    'await indexKeys(context, stream);',
+    "await putDue(context, { kind: 'keys', streamId: stream.tail.streamId, dueMs: context.clock.nowMs() + 60_000 });",
     'indexing-tasks',
   ]),
 ];

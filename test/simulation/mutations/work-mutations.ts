@@ -6,16 +6,15 @@ const UPDATE = 'lib/aws/publish/commit-update.ts';
 const COMMIT = 'lib/aws/publish/commit-stream.ts';
 const CHANGE = 'lib/aws/streams/change-tail.ts';
 const EPOCH = 'lib/aws/streams/stream-loader.ts';
-const END = 'lib/aws/maintenance/aws-maintenance.ts';
 const DUE = 'lib/aws/maintenance/due-work.ts';
-const RUN = 'lib/aws/maintenance/aws-maintenance.ts';
+const RUN = 'lib/aws/maintenance/perform-task.ts';
 
 const LEAVE_ENDED =
   'await Promise.all([storeNewNames(context, attempt), scheduleClosingSegment(context, stream, plan)]);';
 const AGAIN =
-  '      if (againMs !== undefined) await putDue(context, { kind, streamId, dueMs: againMs });\n';
-const ENDED =
-  'if (!(await endWork(context, stream, workVersion ?? stream.tail.workVersion))) return;';
+  'if (againMs !== undefined) await putDue(context, { kind, streamId, dueMs: againMs, sinceMs });';
+const ENDED = 'await advanceWorkVersion(context, stream, version)';
+const LOADED = 'const stream = await context.streams.loadById(item.streamId);';
 
 /** Makes a task come due while the process that scheduled it is still paused. */
 const DUE_SOON: Patch = {
@@ -84,7 +83,7 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
     what: 'completes a task although more work was added concurrently',
     scenario: 'maintaining',
     seedsMax: 1_000,
-    patches: [always(END, '#w = :work')],
+    patches: [always(RUN, '#w = :work')],
   },
   {
     name: 'end-same-version',
@@ -92,7 +91,7 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
     scenario: 'opening',
     seedsMax: 1_000,
     patches: [
-      { file: END, find: 'numberValue(workVersion + 1)', replace: 'numberValue(workVersion)' },
+      { file: RUN, find: 'numberValue(workVersion + 1)', replace: 'numberValue(workVersion)' },
     ],
   },
   {
@@ -104,8 +103,17 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
       {
         file: RUN,
         find: ENDED,
-        replace: 'await endWork(context, stream, workVersion ?? stream.tail.workVersion);',
+        replace: `(${ENDED}) || true`,
       },
+    ],
+  },
+  {
+    name: 'end-by-later-successor',
+    what: 'lets a task that is not yet due replace one that new work relies on',
+    scenario: 'maintaining',
+    seedsMax: 1_000,
+    patches: [
+      { file: RUN, find: 'if (continuesNow) return', replace: 'if (againMs !== undefined) return' },
     ],
   },
   {
@@ -116,9 +124,8 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: RUN,
-        find: '    const stream = await context.streams.loadById(streamId);\n    if (stream !== undefined) {',
-        replace:
-          '    const stream = await context.streams.loadById(streamId);\n    await deleteDue(context.table, item);\n    if (stream !== undefined) {',
+        find: LOADED,
+        replace: `${LOADED} await deleteDue(context.table, item);`,
       },
     ],
   },
@@ -128,11 +135,15 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [
-      { file: RUN, find: AGAIN, replace: '' },
       {
         file: RUN,
-        find: ENDED,
-        replace: `${ENDED}\n      await deleteDue(context.table, item);\n${AGAIN}`,
+        find: 'stream, { kind, streamId }) =>',
+        replace: 'stream, { kind, streamId, ...item }) =>',
+      },
+      {
+        file: RUN,
+        find: AGAIN,
+        replace: `if (againMs !== undefined) await deleteDue(context.table, item); ${AGAIN}`,
       },
     ],
   },

@@ -1,0 +1,38 @@
+/** Deals the sequences of a run that cannot finish alone to assistants (SPEC AS1). */
+import type { Assistants } from '../../ports/assistants.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { WorkReport } from '../../ports/maintenance.ts';
+import type { DueRun, Sequence } from './due-run.ts';
+
+/** A stage whose runs are shorter never invokes an assistant. */
+const REVIEW_EVERY_MS = 5_000;
+
+export async function runShared(
+  run: DueRun,
+  assistants: Assistants,
+  clock: Clock,
+): Promise<WorkReport> {
+  const review = (): void => {
+    const { unfinished, finished } = run.takeProgress();
+    // Otherwise the run is on course to finish before the next review.
+    if (unfinished.length > finished) deal(run, unfinished, assistants);
+    cancel = clock.alarm(REVIEW_EVERY_MS, review);
+  };
+  let cancel = clock.alarm(REVIEW_EVERY_MS, review);
+  try {
+    return await run.run();
+  } finally {
+    cancel();
+  }
+}
+
+/** Deals each lane in turn, which spreads the costly kinds of work. The run keeps the first share. */
+function deal(run: DueRun, unfinished: readonly Sequence[], assistants: Assistants): void {
+  // Expiries share one read of the stage's bindings.
+  const movable = unfinished.filter(({ lane }) => lane !== 'expiry');
+  const byLane = [...Map.groupBy(movable, ({ lane }) => lane).values()].flat();
+  const count = assistants.free() + 1;
+  const shares = Map.groupBy(byLane, (_, index) => index % count);
+  for (const share of shares.values().drop(1))
+    run.handOver(share, (sequences) => assistants.run({ job: 'maintenance', sequences }));
+}
