@@ -10,8 +10,8 @@ disabled: *disabled
         # Dashboard names are global within an account.
         DashboardName: !Sub 'varve-${sls:stage}-${AWS::Region}'
         DashboardBody: !Sub
-          - |
-            {
+          # A quoted scalar drops the indentation, which would count towards the size limit of an inline template.
+          - '{
               "widgets": [
                 { "type": "metric", "x": 0, "y": 0, "width": 8, "height": 6, "properties": {
                   "title": "Requests", "region": "${AWS::Region}", "stat": "Sum", "period": 60, "metrics": [
@@ -57,6 +57,6 @@ disabled: *disabled
                   "title": "Bucket: bytes", "region": "${AWS::Region}", "stat": "Average", "period": 86400, "metrics": [
                     ["AWS/S3", "BucketSizeBytes", "BucketName", "${Bucket}", "StorageType", "StandardStorage"] ] } }
               ]
-            }
+            }'
           - ServingTable: ${self:provider.environment.VARVE_TABLE}
 enabled: *enabled
