@@ -1,0 +1,25 @@
+/**
+ * Preloaded into `assist`. Kills the instance when it has uploaded an object and then written to the table, before it
+ * reads the result of that write. Only the instance that deletes the file in KILL_TICKET dies.
+ */
+import { subscribe } from 'node:diagnostics_channel';
+import { unlinkSync } from 'node:fs';
+import process from 'node:process';
+
+let hasUploaded = false;
+
+function takeTicket() {
+  try {
+    unlinkSync(process.env.KILL_TICKET);
+    return true;
+  } catch (error) {
+    if (error.code === 'ENOENT') return false;
+    throw error;
+  }
+}
+
+subscribe('http.client.response.finish', ({ request }) => {
+  if (request.method === 'PUT') hasUploaded = true;
+  const isWrite = /UpdateItem|TransactWriteItems/.test(request.getHeader('x-amz-target'));
+  if (hasUploaded && isWrite && takeTicket()) process.kill(process.pid, 'SIGKILL');
+});
