@@ -37,7 +37,8 @@ export async function flushExpress(
   const spilled = fenced && (await spillExpress(context, fenced));
   if (spilled === undefined) return true;
   if (!(await flushIndex(context, streamId, spilled.tail.base))) return false;
-  await removeExpressItems(table, streamId, { to: formatUlid(horizon) });
+  const orphans = { to: formatUlid(horizon) };
+  await Promise.all(expressPartitions(streamId).map((k) => removeItems(table, k, orphans)));
   return true;
 }
 
@@ -54,17 +55,6 @@ export async function spillExpress(
     if (current?.tail.streamId !== tail.streamId) return undefined;
   }
   return current;
-}
-
-export async function removeExpressItems(
-  table: Table,
-  streamId: StreamId,
-  range: { readonly to?: string } = {},
-): Promise<number> {
-  const counts = await Promise.all(
-    expressPartitions(streamId).map((k) => removeItems(table, k, range)),
-  );
-  return counts.reduce((sum, count) => sum + count);
 }
 
 /** The express chunks below this offset are in bundles. */

@@ -6,21 +6,25 @@ import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { numberValue, textOf } from '../shared/attribute.ts';
 import { atGeneration } from '../shared/generations.ts';
+import { keyAfter, loadPosition, savePosition } from '../shared/scan-position.ts';
 import { allEnded, Slots } from '../shared/slots.ts';
-import type { Item } from '../shared/table.ts';
+import type { Item, QueryRequest } from '../shared/table.ts';
 import { MARKER_SHARDS, markerPartition } from '../shared/table-key.ts';
-import { queryPages } from '../shared/table-reads.ts';
 
 const INTERVAL_MS = 3_600_000;
 /** One interval can pass before a sweep sees the marker, and one before a sweep finds it expired. */
 const LIFETIME_MS = 86_400_000 - 2 * INTERVAL_MS;
 /** Leaves most of a partition's write capacity to requests. */
 const WRITES_PER_SHARD = 2;
+/** All shards hold a page in memory at once. */
+const MARKERS_PER_PAGE = 500;
+/** Per shard. Leaves most of a run's CPU time to other tasks. */
+const PAGES_PER_RUN = 16;
 
 type SweepContext = Pick<AwsContext, 'table' | 'layout' | 'clock'>;
 
 export class MarkerSweep {
-  /** By shard, when the last complete sweep of this process began. */
+  /** By shard, the start of the run in which this process last completed a sweep. */
   readonly #sweptMs = new Map<number, number>();
 
   async run(context: SweepContext): Promise<void> {
@@ -29,17 +33,32 @@ export class MarkerSweep {
     const sweepIfDue = async (shard: number) => {
       const sweptMs = this.#sweptMs.get(shard);
       if (sweptMs !== undefined && Math.abs(nowMs - sweptMs) < INTERVAL_MS) return;
-      await sweepShard(context, shard);
-      this.#sweptMs.set(shard, nowMs);
+      if (await sweepShard(context, shard)) this.#sweptMs.set(shard, nowMs);
     };
     await allEnded(Array.from({ length: MARKER_SHARDS }, (_, shard) => sweepIfDue(shard)));
   }
 }
 
-async function sweepShard(context: SweepContext, shard: number): Promise<void> {
+/** Sweeps the first page, and continues where the last run stopped. Returns true at the end of the shard. */
+async function sweepShard(context: SweepContext, shard: number): Promise<boolean> {
+  const { table, clock } = context;
+  const k = markerPartition(shard);
+  const start = await sweepPage(context, { k });
+  if (start === '') return true;
+  let from = (await loadPosition(table, k)).next || start;
+  for (let pages = 1; pages < PAGES_PER_RUN && from !== ''; pages++) {
+    const next = await sweepPage(context, { k, from });
+    await savePosition(table, k, { from, next, savedMs: clock.nowMs() });
+    from = next;
+  }
+  return from === '';
+}
+
+async function sweepPage(context: SweepContext, range: QueryRequest): Promise<string> {
   const slots = new Slots(WRITES_PER_SHARD);
-  for await (const markers of queryPages(context.table, { k: markerPartition(shard) }))
-    await allEnded(markers.map((marker) => slots.run(() => sweepMarker(context, marker))));
+  const page = await context.table.query({ ...range, limit: MARKERS_PER_PAGE });
+  await allEnded(page.items.map((marker) => slots.run(() => sweepMarker(context, marker))));
+  return keyAfter(page);
 }
 
 async function sweepMarker({ table, clock }: SweepContext, marker: Item): Promise<void> {

@@ -9,10 +9,10 @@ import { LANES } from '../../core/groups/group-state.ts';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
 import { streamPrefix } from '../../format/object-key.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { removeExpressItems } from '../express/flush-express.ts';
 import { hexOf, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import { removeItems } from '../shared/remove-items.ts';
-import { allEnded } from '../shared/slots.ts';
+import { queryWindow } from '../shared/scan-position.ts';
+import { allEnded, Slots } from '../shared/slots.ts';
 import type { Item, ItemKey, Table } from '../shared/table.ts';
 import {
   bindingPartition,
@@ -21,6 +21,7 @@ import {
   entryMarkerKey,
   entryPartitions,
   expressCursorKey,
+  expressPartitions,
   groupListPartition,
   groupPartition,
   groupTombstoneKey,
@@ -36,7 +37,6 @@ import {
   tombstoneKey,
   valuePartition,
 } from '../shared/table-key.ts';
-import { queryAll } from '../shared/table-reads.ts';
 import { awaitTracked } from '../shared/transaction-visibility.ts';
 
 /** Far longer than any request can stay in flight. */
@@ -45,6 +45,10 @@ const TOMBSTONE_TTL_MS = 7 * 86_400_000;
 const SWEEP_INTERVAL_MS = 86_400_000;
 /** Listing past millions of delete markers can take longer than one run, so a sweep saves its position. */
 const PAGES_PER_CHECKPOINT = 20;
+/** Also for slow pages, and for items. */
+const CHECKPOINT_MS = 2_000;
+/** Many streams are swept at once, and their open calls must end soon after the run's deadline. */
+const SHARDS_AT_ONCE = 2;
 
 export interface Tombstone {
   readonly streamId: StreamId;
@@ -68,9 +72,10 @@ export function decodeTombstone(item: Item): Tombstone {
   };
 }
 
+/** Tombstones are not sorted by due time. Beyond three pages of them, they take turns. */
 export async function dueTombstones(table: Table, nowMs: number): Promise<readonly Tombstone[]> {
   const tombstones: Tombstone[] = [];
-  for await (const item of queryAll(table, { k: TOMBSTONES })) {
+  for await (const item of queryWindow(table, { k: TOMBSTONES }, nowMs)) {
     const tombstone = decodeTombstone(item);
     if (tombstone.dueMs <= nowMs) tombstones.push(tombstone);
   }
@@ -111,12 +116,14 @@ export async function sweepTombstone(context: AwsContext, tombstone: Tombstone):
   const alive = await context.streams.loadById(tombstone.streamId);
   assert(alive === undefined, () => `stream ${tombstone.streamId} is live but has a tombstone`);
   const pass = resumedPass(closed.item) ?? { startedMs: clock.nowMs() };
+  const id = tombstone.streamId;
+  const progress = new SweepProgress(context, id);
   const found =
-    (closed.item?.['x'] ? await removeExpressItems(table, tombstone.streamId) : 0) +
-    (closed.item?.['y'] ? await sweepEntries(table, tombstone.streamId) : 0) +
-    (await sweepGroups(context, tombstone.streamId)) +
-    (await sweepItems(table, tombstone.streamId)) +
-    (await sweepObjects(context, tombstone.streamId, pass));
+    (closed.item?.['x'] ? await sweepShards(table, expressPartitions(id), progress) : 0) +
+    (closed.item?.['y'] ? await sweepShards(table, entryPartitions(id), progress) : 0) +
+    (await sweepGroups(context, id, progress)) +
+    (await sweepItems(table, id, progress)) +
+    (await sweepObjects(context, id, { pass, progress }));
   const nowMs = clock.nowMs();
   if (found === 0 && pass.startedMs - tombstone.deletedMs > TOMBSTONE_TTL_MS) {
     await table.delete({ key }, 'obsolete');
@@ -133,7 +140,46 @@ export async function sweepTombstone(context: AwsContext, tombstone: Tombstone):
   );
 }
 
-async function sweepItems(table: Table, id: StreamId): Promise<number> {
+/**
+ * Dates a long sweep by its last progress. So it is reported as late only if it is stuck, and the next run starts with the
+ * tasks that have waited for it.
+ */
+class SweepProgress {
+  readonly #context: AwsContext;
+  readonly #id: StreamId;
+  #savedMs: number;
+  #unsavedPages = 0;
+
+  constructor(context: AwsContext, id: StreamId) {
+    this.#context = context;
+    this.#id = id;
+    this.#savedMs = context.clock.elapsedMs();
+  }
+
+  /** Call after deleting items, and with the listing's position after a page of objects. */
+  async record(pass?: Required<Pass>): Promise<void> {
+    const { table, clock } = this.#context;
+    if (pass) this.#unsavedPages++;
+    const isRecent = clock.elapsedMs() - this.#savedMs < CHECKPOINT_MS;
+    if (isRecent && this.#unsavedPages < PAGES_PER_CHECKPOINT) return;
+    this.#savedMs = clock.elapsedMs();
+    this.#unsavedPages = 0;
+    await table.update(
+      {
+        key: tombstoneKey(this.#id),
+        update: pass ? 'SET #n = :now, #p = :page, #b = :started' : 'SET #n = :now',
+        condition: 'attribute_exists(#k)',
+        values: {
+          ':now': numberValue(clock.nowMs()),
+          ...(pass && { ':page': textValue(pass.page), ':started': numberValue(pass.startedMs) }),
+        },
+      },
+      'hint',
+    );
+  }
+}
+
+async function sweepItems(table: Table, id: StreamId, progress: SweepProgress): Promise<number> {
   const partitions = [
     indexPartition(id),
     segmentPartition(id),
@@ -155,13 +201,22 @@ async function sweepItems(table: Table, id: StreamId): Promise<number> {
   }
   let removed = 0;
   const beforeDelete = (keys: readonly ItemKey[]) => keepMarkers(table, id, keys);
+  const afterDelete = () => progress.record();
   for (const partition of partitions)
-    removed += await removeItems(table, partition, { beforeDelete });
+    removed += await removeItems(table, partition, { beforeDelete, afterDelete });
   return removed;
 }
 
-async function sweepEntries(table: Table, id: StreamId): Promise<number> {
-  const counts = await allEnded(entryPartitions(id).map((k) => removeItems(table, k)));
+async function sweepShards(
+  table: Table,
+  partitions: readonly string[],
+  progress: SweepProgress,
+): Promise<number> {
+  const slots = new Slots(SHARDS_AT_ONCE);
+  const afterDelete = () => progress.record();
+  const counts = await allEnded(
+    partitions.map((k) => slots.run(() => removeItems(table, k, { afterDelete }))),
+  );
   return counts.reduce((sum, count) => sum + count, 0);
 }
 
@@ -196,29 +251,20 @@ function resumedPass(item: Item | undefined): Pass | undefined {
 }
 
 async function sweepObjects(
-  { table, objects }: AwsContext,
+  { objects }: AwsContext,
   id: StreamId,
-  pass: Pass,
+  { pass, progress }: { readonly pass: Pass; readonly progress: SweepProgress },
 ): Promise<number> {
   const prefix = streamPrefix(id);
   let removed = 0;
   let { page } = pass;
-  for (let pages = 1; ; pages++) {
+  for (;;) {
     const { names, next } = await objects.list({ prefix, ...(page !== undefined && { page }) });
     if (names.length > 0) await objects.deleteMany(names);
     removed += names.length;
     if (next === undefined) return removed;
     page = next;
-    if (pages % PAGES_PER_CHECKPOINT !== 0) continue;
-    await table.update(
-      {
-        key: tombstoneKey(id),
-        update: 'SET #p = :page, #b = :started',
-        condition: 'attribute_exists(#k)',
-        values: { ':page': textValue(page), ':started': numberValue(pass.startedMs) },
-      },
-      'hint',
-    );
+    await progress.record({ ...pass, page });
   }
 }
 
@@ -232,6 +278,7 @@ const WRITE_CONCURRENCY = 16;
 async function sweepGroups(
   { table, clock }: Pick<AwsContext, 'table' | 'clock'>,
   id: StreamId,
+  progress: SweepProgress,
 ): Promise<number> {
   const k = groupListPartition(id);
   const putTombstone = async (item: Item) => {
@@ -247,5 +294,6 @@ async function sweepGroups(
     await Promise.all(items.map(putTombstone));
     await table.deleteMany(items.map((item) => ({ k, s: textOf(item, 's') })));
     removed += items.length;
+    await progress.record();
   }
 }

@@ -12,9 +12,9 @@ import {
 import type { AwsContext } from '../aws-context.ts';
 import { wakeForDeadlines } from '../delayed/wake-deliverer.ts';
 import { hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import { queryWindow } from '../shared/scan-position.ts';
 import type { Item, Table } from '../shared/table.ts';
 import { tailKey, WAKE_SHARDS, wakeKey, wakePartition } from '../shared/table-key.ts';
-import { queryAll } from '../shared/table-reads.ts';
 import { sameGeneration } from './wake-runner.ts';
 
 export async function leaseWakeItem(
@@ -107,6 +107,8 @@ export async function resignWakeItem(
 
 /** A list stays in use for this long per item, which bounds the cost of polling at about 15 read units a second. */
 const REUSE_MS_PER_ITEM = 2;
+/** A list then has at most 24,000 items, and is replaced within a minute. More items take turns. */
+const ITEMS_PER_PAGE = 2_000;
 
 export function createWakeUpList({
   table,
@@ -119,7 +121,9 @@ export function createWakeUpList({
     if (clock.elapsedMs() - readMs >= items.length * REUSE_MS_PER_ITEM) {
       leasesAtMs = clock.nowMs();
       const shards = Array.from({ length: WAKE_SHARDS }, (_, shard) =>
-        Array.fromAsync(queryAll(table, { k: wakePartition(shard) })),
+        Array.fromAsync(
+          queryWindow(table, { k: wakePartition(shard), limit: ITEMS_PER_PAGE }, leasesAtMs),
+        ),
       );
       items = (await Promise.all(shards)).flat();
       readMs = clock.elapsedMs();
