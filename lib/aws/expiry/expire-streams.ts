@@ -6,7 +6,6 @@ import {
   advanceCountdown,
   type Countdown,
   deleteAfterMs,
-  type ExpiryObstacle,
   groupObstacle,
   holdingEverything,
   postponed,
@@ -23,11 +22,18 @@ import { registryKey, tailKey, tombstoneKey } from '../shared/table-key.ts';
 import { deleteWithTombstone } from '../streams/create-stream.ts';
 import { type CachedStream, streamStateOf } from '../streams/stream-loader.ts';
 import { loadCountdown, saveCountdown } from './countdown-item.ts';
-import { findReferences, type SearchedStream } from './find-references.ts';
+import {
+  findReferences,
+  type Reference,
+  SEARCH_RETRY_MS,
+  type SearchedStream,
+} from './find-references.ts';
 
-/** They are read in a few seconds, and share one search for references. */
+/** They share one search for references. */
 export const EXPIRIES_PER_BATCH = 2_000;
 const READS_AT_ONCE = 16;
+/** Inspecting a candidate saves nothing, so the streams that are left after this long wait for the next batch. */
+const INSPECTION_MS_MAX = 10_000;
 
 /** A stream whose time is over, and whose groups have finished. */
 interface Candidate {
@@ -39,7 +45,8 @@ interface Candidate {
 
 interface Survey {
   readonly candidates: ReadonlyMap<StreamId, Promise<Candidate | undefined>>;
-  readonly references: Promise<ReadonlyMap<string, ExpiryObstacle>>;
+  readonly references: Promise<ReadonlyMap<string, Reference>>;
+  readonly skipped: ReadonlySet<StreamId>;
 }
 
 /** Expiry tasks that are due together. The first to run inspects the streams of all. */
@@ -56,9 +63,10 @@ export class ExpiryBatch {
   /** Returns whether it deleted the stream. */
   async perform(task: DueItem): Promise<boolean> {
     this.#survey ??= startSurvey(this.#context, this.#ids);
-    const { candidates, references } = this.#survey;
+    const { candidates, references, skipped } = this.#survey;
     // No request may outlive the run, and a failed search fails only the tasks that need it.
     await Promise.allSettled([references]);
+    if (skipped.has(task.streamId)) return false;
     const candidate = await candidates.get(task.streamId);
     const obstacle = candidate && (await references).get(task.streamId);
     if (candidate && obstacle) await postpone(this.#context, candidate, obstacle);
@@ -72,9 +80,16 @@ export class ExpiryBatch {
 
 function startSurvey(context: AwsContext, ids: ReadonlySet<StreamId>): Survey {
   const slots = new Slots(READS_AT_ONCE);
+  const endMs = context.clock.elapsedMs() + INSPECTION_MS_MAX;
+  const skipped = new Set<StreamId>();
+  async function inspectOrSkip(id: StreamId): Promise<Candidate | undefined> {
+    if (context.clock.elapsedMs() < endMs) return await inspect(context, id);
+    skipped.add(id);
+    return undefined;
+  }
   async function inspectInTurn(id: StreamId): Promise<Candidate | undefined> {
     // A rejection inside the slots would fail every later stream.
-    const [outcome] = await slots.run(() => Promise.allSettled([inspect(context, id)]));
+    const [outcome] = await slots.run(() => Promise.allSettled([inspectOrSkip(id)]));
     if (outcome.status === 'rejected') throw outcome.reason;
     return outcome.value;
   }
@@ -86,7 +101,7 @@ function startSurvey(context: AwsContext, ids: ReadonlySet<StreamId>): Survey {
       all.flatMap((one) => (one ? searchedStream(one) : [])),
     ),
   );
-  return { candidates, references };
+  return { candidates, references, skipped };
 }
 
 /** Delays are counted only while a stream has the setting, and a restore can lose a count. */
@@ -134,13 +149,16 @@ async function inspect(context: AwsContext, id: StreamId): Promise<Candidate | u
 async function postpone(
   context: AwsContext,
   { stream, countdown }: Omit<Candidate, 'binds'>,
-  obstacle: ExpiryObstacle,
+  obstacle: Reference,
 ): Promise<void> {
-  await schedule(
-    context,
-    stream.tail.streamId,
-    postponed(countdown, obstacle, context.clock.nowMs()),
-  );
+  const nowMs = context.clock.nowMs();
+  // Rounded, so that the streams share their next search.
+  const retryMs = (Math.floor(nowMs / SEARCH_RETRY_MS) + 1) * SEARCH_RETRY_MS;
+  const next =
+    obstacle === 'unknown'
+      ? { ...countdown, checkMs: retryMs }
+      : postponed(countdown, obstacle, nowMs);
+  await schedule(context, stream.tail.streamId, next);
 }
 
 async function schedule(context: AwsContext, id: StreamId, countdown: Countdown): Promise<void> {

@@ -1,0 +1,89 @@
+/** `delete_after` on a stage whose streams, bindings or delayed messages no run can read. */
+import { expect, test } from 'vitest';
+import { encodeBinding } from '../../../lib/aws/exchanges/exchange-item.ts';
+import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { batchOf, idOf } from '../../support/batches.ts';
+import { range } from '../../support/read/read-steps.ts';
+import { createSlowRuns, HOUR_MS, MINUTE_MS, type SlowRuns } from './slow-runs.ts';
+
+const EXPIRING = { delete_after: 5 * MINUTE_MS };
+const LIVE = { kind: 'stream', name: 'live', id: idOf(16) };
+
+/** The streams are due in the next run. */
+async function countDown(runs: SlowRuns): Promise<void> {
+  await runs.run(runs.sleep(MINUTE_MS));
+  for (const _ of range(0, 6)) await runs.maintain();
+}
+
+/** Delays messages to the stream `live`, and copies their item in the partition. */
+async function fillDelayed(runs: SlowRuns, partition: string, count: number): Promise<void> {
+  const delay = { kind: 'after', ms: 24 * HOUR_MS };
+  const delayed = range(0, count).map((index) => ({ index, field: 'delay_ms', delay }));
+  const batch = batchOf(...delayed.map(() => 'm'));
+  await publishMessages(runs.setUp, { stream: LIVE.name, batch, delayed });
+  const item = (await runs.table.query({ k: partition })).items.at(-1);
+  for (const at of range(0, 8_000)) await runs.put(partition, item.s.S + idOf(at), item);
+}
+
+async function fillBindings({ setUp, table }: SlowRuns): Promise<void> {
+  const exchangeId = idOf(3);
+  const settings = { type: 'direct', internal: false, autoDelete: false, arguments: {} };
+  await setUp.exchanges.create({ name: 'e', exchangeId, settings, createdMs: 0 });
+  for (const name of range(0, 8_000).map(idOf)) {
+    const binding = {
+      name,
+      destination: LIVE,
+      propertiesKey: name,
+      routingKey: name,
+      arguments: '{}',
+    };
+    await table.put({ item: encodeBinding(exchangeId, binding) }, 'repair');
+  }
+}
+
+test('T21: streams expire although no run can inspect all that are due', async () => {
+  const runs = createSlowRuns();
+  for (const at of range(1, 201)) await runs.create(`s${at}`, idOf(at), EXPIRING);
+  await countDown(runs);
+  expect(runs.keysOf('Rs')).toHaveLength(200);
+  const get = async (key) => {
+    if (key.k === 'Rs') await runs.sleep(6_000);
+    return await runs.table.get(key);
+  };
+  for (const _ of range(0, 4))
+    await runs.maintain(runs.open({ table: { ...runs.table, get } }).store);
+  expect(runs.keysOf('Rs')).toEqual([]);
+});
+
+test.each([
+  ['delayed messages', /^M0$/, (runs) => fillDelayed(runs, 'M0', 1)],
+  ['bulks', /^bulks$/, (runs) => fillDelayed(runs, 'bulks', 200)],
+  ['bindings', /^E0/, fillBindings],
+])(
+  'T22: a search of too many %s keeps only the streams that need it, until it fits',
+  async (_, partitions, fill) => {
+    const runs = createSlowRuns();
+    await runs.create(LIVE.name, LIVE.id);
+    await runs.create('plain', idOf(1), EXPIRING);
+    // After a change of settings, a stream's counts prove nothing.
+    await runs.create('changed', idOf(32));
+    await runs.setUp.catalog.saveSettings(idOf(32), { settings: EXPIRING, expected: 1 });
+    await runs.run(runs.sleep(10_000));
+    await runs.open().store.maintenance.run(new AbortController().signal);
+    await countDown(runs);
+    await fill(runs);
+    const { store } = runs.openSlow({ partitions, itemMs: 10 });
+
+    const first = await runs.maintain(store);
+    expect(runs.keysOf('Rs')).toEqual(['changed', 'live']);
+    expect(runs.seen.errors).toEqual([expect.stringContaining('delete_after keeps')]);
+    expect((await runs.maintain(store)).tookMs).toBe(0);
+
+    while (runs.seen.errors.length === 1 && runs.clock.elapsedMs() < 2 * HOUR_MS)
+      expect((await runs.maintain(store)).tookMs).toBeLessThan(first.tookMs / 2);
+    expect(runs.seen.errors).toHaveLength(2);
+
+    for (let run = 0; run < 61; run++) await runs.maintain();
+    expect(runs.keysOf('Rs')).toEqual(['live']);
+  },
+);
