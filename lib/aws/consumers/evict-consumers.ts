@@ -2,15 +2,19 @@
  * Evicts the least recently written offsets beyond a stream's limit (SPEC C6, PROTOCOL R16). It
  * spares offsets written since the read and never goes below the limit.
  */
+import { LRUCache } from 'lru-cache';
+import { isWaiting } from '../../core/clock-skew.ts';
 import { planRemoval } from '../../core/consumers/stored-offset.ts';
 import type { ConsumerName, StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
+import { putDue } from '../maintenance/due-work.ts';
 import { transactionToken } from '../publish/mint-ulid.ts';
 import { numberValue } from '../shared/attribute.ts';
-import type { Table, TransactionResult, TransactionStep } from '../shared/table.ts';
+import type { TransactionResult, TransactionStep } from '../shared/table.ts';
 import { CONSUMER_PREFIX, consumerKey, consumerPartition } from '../shared/table-key.ts';
-import { queryAll } from '../shared/table-reads.ts';
+import { queryPages } from '../shared/table-reads.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import {
   type ConsumerLimit,
@@ -23,6 +27,17 @@ import { decodeConsumer, decodeCounter, decodeTag, underTag } from './consumer-i
 const FIRST_EPOCH = 1;
 /** The counter takes the last of a transaction's 100 steps. */
 const BATCH_SIZE_MAX = 99;
+/** The eviction of a stream with more offsets than this is paced. */
+const OFFSETS_PER_PAGE = 2_000;
+/** About as many as one run can delete. */
+const VICTIMS_MAX = 20_000;
+/** The read cannot resume, so it gives up in time for the run's other work. */
+const READ_MS_MAX = 35_000;
+const RETRY_MS = 3_600_000;
+const PACED_STREAMS_MAX = 1_000;
+
+/** By store and stream, when this process may read the offsets again. */
+const nextReads = new WeakMap<AwsContext['streams'], LRUCache<StreamId, number>>();
 
 interface Victim {
   readonly name: ConsumerName;
@@ -30,7 +45,7 @@ interface Victim {
   readonly tag: string | undefined;
 }
 
-/** Returns false if concurrent writes left work for another run. */
+/** Returns false if work is left that no other task covers. */
 export async function evictConsumers(
   context: AwsContext,
   { tail: { streamId, epoch }, settings }: CachedStream,
@@ -39,8 +54,10 @@ export async function evictConsumers(
   const counter = await setConsumerLimit(context.table, streamId, limit);
   // A later settings change has scheduled its own task.
   if (counter === undefined || counter.count <= limit.limit) return true;
-  const stored = await storedConsumers(context.table, streamId);
-  const victims = planRemoval(stored, limit.limit).flatMap((name) => stored.get(name) ?? []);
+  const find = counter.count > OFFSETS_PER_PAGE ? findVictimsOrPostpone : findVictims;
+  const victims = await find(context, streamId, limit.limit);
+  if (victims === 'postponed') return true;
+  if (victims === 'unfinished') return false;
   return await removeExcess(context, { streamId, limit, victims, count: counter.count });
 }
 
@@ -54,19 +71,69 @@ export async function applyChangedLimit(
   const { count, revision } = await loadCounter(context.table, streamId);
   const { consumer_limit } = effectiveSettings(stream.settings);
   const isKept = revision >= epoch && count <= consumer_limit;
-  return isKept || (await evictConsumers(context, stream));
+  if (isKept) return true;
+  if (count <= OFFSETS_PER_PAGE) return await evictConsumers(context, stream);
+  // The stream's retention and packing must not wait for a long read.
+  await putDue(context, { kind: 'consumers', streamId, dueMs: context.clock.nowMs() });
+  return true;
 }
 
-async function storedConsumers(
-  table: Table,
-  id: StreamId,
-): Promise<ReadonlyMap<ConsumerName, Victim>> {
-  const found = new Map<ConsumerName, Victim>();
-  for await (const item of queryAll(table, { k: consumerPartition(id), from: CONSUMER_PREFIX })) {
-    const { name, stored } = decodeConsumer(item);
-    found.set(name, { name, writtenMs: stored.writtenMs, tag: decodeTag(item) });
+/**
+ * New consumers add a task every ten seconds, and a read can take longer. So a pause as long as the read follows it, and
+ * the tasks that run meanwhile merge into one.
+ */
+async function findVictimsOrPostpone(
+  context: AwsContext,
+  streamId: StreamId,
+  limit: number,
+): Promise<readonly Victim[] | 'postponed'> {
+  const { clock, streams, telemetry } = context;
+  const times = nextReads.get(streams) ?? new LRUCache({ max: PACED_STREAMS_MAX });
+  nextReads.set(streams, times);
+  let dueMs = times.get(streamId) ?? 0;
+  if (!isWaiting(dueMs, clock.nowMs(), RETRY_MS)) {
+    const beganMs = clock.elapsedMs();
+    const victims = await findVictims(context, streamId, limit);
+    if (victims !== 'unfinished') {
+      times.set(streamId, clock.nowMs() + Math.floor(clock.elapsedMs() - beganMs));
+      return victims;
+    }
+    dueMs = (Math.floor(clock.nowMs() / RETRY_MS) + 1) * RETRY_MS;
+    times.set(streamId, dueMs);
+    const error = unavailableError(
+      'consumer_limit is not enforced, because the stream has too many stored offsets to read in one run; delete some, or raise the limit',
+    );
+    telemetry.error('maintenance_failed', { stream_id: streamId, error });
   }
-  return found;
+  await putDue(context, { kind: 'consumers', streamId, dueMs });
+  return 'postponed';
+}
+
+/** The first offsets to evict, in order. */
+async function findVictims(
+  { table, clock }: AwsContext,
+  id: StreamId,
+  limit: number,
+): Promise<readonly Victim[] | 'unfinished'> {
+  const endMs = clock.elapsedMs() + READ_MS_MAX;
+  const range = { k: consumerPartition(id), from: CONSUMER_PREFIX, limit: OFFSETS_PER_PAGE };
+  let candidates: Victim[] = [];
+  let count = 0;
+  for await (const items of queryPages(table, range)) {
+    if (count >= OFFSETS_PER_PAGE && clock.elapsedMs() >= endMs) return 'unfinished';
+    for (const item of items) {
+      const { name, stored } = decodeConsumer(item);
+      candidates.push({ name, writtenMs: stored.writtenMs, tag: decodeTag(item) });
+    }
+    count += items.length;
+    if (candidates.length >= 2 * VICTIMS_MAX) candidates = oldest(candidates, VICTIMS_MAX);
+  }
+  return oldest(candidates, Math.min(count - limit, VICTIMS_MAX));
+}
+
+function oldest(candidates: readonly Victim[], count: number): Victim[] {
+  const byName = new Map(candidates.map((one) => [one.name, one]));
+  return planRemoval(byName, byName.size - count).flatMap((name) => byName.get(name) ?? []);
 }
 
 interface Excess {
