@@ -21,7 +21,12 @@ export async function writeBacklogMetrics(
   const takeTurn = async () => signal.throwIfAborted();
   for (const pattern of patterns) {
     try {
-      await surveyGroups(components, survey, { streamsMax: STREAMS_MAX, pattern, takeTurn });
+      await surveyGroups(components, survey, {
+        streamsMax: STREAMS_MAX,
+        pattern,
+        takeTurn,
+        mayEstimate: true,
+      });
       if (!survey.isComplete)
         throw new Error('backlog_metrics matches too many resources; use narrower patterns');
     } catch (error) {

@@ -100,7 +100,7 @@ export interface Timers {
   /** Releases each due message once, until none is left or `signal` aborts. Failures are counted, not thrown. */
   release(options: ReleaseOptions): Promise<ReleaseReport>;
   /**
-   * Removes messages whose target was deleted, whether or not they are due (SPEC L12). Call after each maintenance run.
+   * Removes messages whose target was deleted, whether or not they are due (SPEC L12). Call once for each maintenance run.
    * Does a bounded amount of work, and the next call continues.
    */
   dropOrphans(options: OrphanOptions): Promise<void>;

@@ -2,9 +2,12 @@
 import type { Maintenance } from '../../ports/maintenance.ts';
 import type { Components } from '../components.ts';
 
+/** A busy stage's maintenance lasts until its deadline, so after this long the removal runs beside it. */
+const WAIT_MS_MAX = 10_000;
+
 export function withOrphanRemoval(
   maintenance: Maintenance,
-  { timers, metrics }: Pick<Components, 'timers' | 'metrics'>,
+  { timers, metrics, clock }: Pick<Components, 'timers' | 'metrics' | 'clock'>,
 ): Maintenance {
   const dropped = (count: number): void => {
     metrics.releasedMessages.add(count);
@@ -13,10 +16,21 @@ export function withOrphanRemoval(
   return {
     ...(maintenance.onRequest && { onRequest: maintenance.onRequest.bind(maintenance) }),
     async run(signal) {
-      const report = await maintenance.run(signal);
+      let removal: Promise<void> | undefined;
+      const removeOnce = async (isIdle: boolean): Promise<void> => {
+        if (!signal.aborted) removal ??= timers.dropOrphans({ dropped, signal, isIdle });
+        await removal;
+      };
+      // The call after maintenance throws its failure.
+      const cancel = clock.alarm(WAIT_MS_MAX, () => void Promise.allSettled([removeOnce(false)]));
+      const running = maintenance.run(signal);
+      await Promise.allSettled([running]);
+      cancel();
+      // A function must not return while the removal is still running.
+      await Promise.allSettled([removal]);
+      const report = await running;
       if (report.expired) metrics.expiredStreams.add(report.expired);
-      const isIdle = report.done + report.failed === 0;
-      if (!signal.aborted) await timers.dropOrphans({ dropped, signal, isIdle });
+      await removeOnce(report.done + report.failed === 0);
       return report;
     },
   };

@@ -3,6 +3,7 @@ import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { Components } from '../components.ts';
 import { countQueue } from '../queues/manage-queue.ts';
 import { readQueue } from '../queues/sweep-queue.ts';
+import type { CountOptions } from './cold-rows.ts';
 import { describeGroup } from './describe-group.ts';
 import type { GroupReference } from './load-group.ts';
 
@@ -16,12 +17,13 @@ export interface Backlog {
 export async function measureBacklog(
   components: Components,
   reference: GroupReference,
+  options: CountOptions = {},
 ): Promise<Backlog> {
   if (reference.group === QUEUE_GROUP) {
     const queue = await countQueue(components, await readQueue(components, reference.stream));
     return { depth: queue.depth, ageMs: queue.oldestAgeMs };
   }
-  const { depth, oldestTimeMs } = await describeGroup(components, reference);
+  const { depth, oldestTimeMs } = await describeGroup(components, reference, options);
   return { depth, ageMs: ageOf(oldestTimeMs, components.clock.nowMs()) };
 }
 

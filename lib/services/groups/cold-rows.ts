@@ -42,18 +42,30 @@ import { retryGroupUpdate, saveChange } from './save-change.ts';
 /** Bounds the latency of one request. The next request continues the cleanup. */
 const CLEANUP_WRITES_MAX = 10;
 
+/** More than one description can clean up. */
+const ESTIMATED_ROWS_MAX = 1_000;
+
+export interface CountOptions {
+  /**
+   * Bounds the read of rows that retention has removed, of which a trim can leave millions. The unread ones count as
+   * retained until they are cleaned up.
+   */
+  readonly mayEstimate?: boolean | undefined;
+}
+
 type ColdClass = 'parked' | 'dead';
 
 export async function countColdRows(
   components: Components,
   { loaded, view }: { readonly loaded: LoadedGroup; readonly view: GroupView },
+  options: CountOptions,
 ): Promise<ColdCounts> {
   const totals = loaded.state.needsRecount
     ? await recount(components, loaded)
     : loaded.state.totals;
   const { first } = view;
   const count = async (kind: ColdClass) => {
-    const head = totals[kind] === 0 ? [] : await readHead(components, loaded, kind);
+    const head = totals[kind] === 0 ? [] : await readHead(components, loaded, { ...options, kind });
     const runs = runsOfRows(head);
     const dropped = countOf(belowOffset(runs, first));
     const oldest = firstOf(fromOffset(runs, first));
@@ -77,12 +89,14 @@ export async function countColdRows(
 async function readHead(
   { groups }: Components,
   { entry, stream: { first } }: LoadedGroup,
-  kind: ColdClass,
+  { kind, mayEstimate }: CountOptions & { readonly kind: ColdClass },
 ): Promise<readonly DeliveryRow[]> {
   const head: DeliveryRow[] = [];
   for await (const page of rowPages(groups, entry, { kind, from: 0, limit: 1 })) {
     head.push(...page);
     if (page.some((row) => rowOffset(row) >= first)) break;
+    if (mayEstimate && head.length >= ESTIMATED_ROWS_MAX)
+      return [...head, ...(await groups.rows(entry, { kind, from: first, limit: 1 }))];
   }
   return head;
 }

@@ -17,7 +17,7 @@ import type { Components } from '../components.ts';
 import { type PushState, pushStateOf } from '../push/push-state.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
 import { loadStream } from '../streams/load-stream.ts';
-import { countColdRows } from './cold-rows.ts';
+import { type CountOptions, countColdRows } from './cold-rows.ts';
 import {
   type GroupReference,
   type LoadedGroup,
@@ -54,11 +54,12 @@ export interface GroupDescription extends GroupCounts {
 export async function describeGroup(
   components: Components,
   reference: GroupReference,
+  options: CountOptions = {},
 ): Promise<GroupDescription> {
   const snapshot = await readView(components, reference);
   const { loaded } = snapshot;
   const view = await withLanes(components, snapshot);
-  const counts = countGroup(view, await countColdRows(components, { loaded, view }));
+  const counts = countGroup(view, await countColdRows(components, { loaded, view }, options));
   const { committed, oldest } = counts;
   const [committedMs, oldestTimeMs] = await Promise.all([
     committed < view.next ? timeOf(components, loaded, committed) : undefined,

@@ -7,6 +7,7 @@ import { countQueue, type QueueCounts } from '../queues/manage-queue.ts';
 import { readQueue } from '../queues/sweep-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { ageOf } from './backlog.ts';
+import type { CountOptions } from './cold-rows.ts';
 import { describeGroup, type GroupDescription } from './describe-group.ts';
 import { ignoreGone } from './load-group.ts';
 
@@ -27,7 +28,7 @@ export interface GroupSurvey {
   isComplete: boolean;
 }
 
-interface SurveyOptions {
+interface SurveyOptions extends CountOptions {
   readonly streamsMax: number;
   /** The name of a stream or queue, or a prefix and `*`. */
   readonly pattern?: string;
@@ -42,7 +43,7 @@ const STREAMS_PER_PAGE = 200;
 export async function surveyGroups(
   components: Components,
   survey: GroupSurvey,
-  { streamsMax, takeTurn, pattern = '*' }: SurveyOptions,
+  { streamsMax, takeTurn, mayEstimate, pattern = '*' }: SurveyOptions,
 ): Promise<void> {
   const { catalog, groups, clock } = components;
   const prefix = pattern.replace(/\*$/, '');
@@ -66,7 +67,9 @@ export async function surveyGroups(
     });
     await inWaves(found.flat().slice(0, GROUPS_MAX - survey.groups.length), async (reference) => {
       await takeTurn();
-      const described = await describeGroup(components, reference).catch(ignoreGone);
+      const described = await describeGroup(components, reference, { mayEstimate }).catch(
+        ignoreGone,
+      );
       if (described)
         survey.groups.push({
           ...described,

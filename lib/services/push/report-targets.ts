@@ -39,7 +39,7 @@ async function reportStream(
     const reference = { stream: survey.stream, group: entry.name };
     const names = logNames(reference);
     reportFailing({ components, telemetry }, reference, status);
-    const backlog = await measureBacklog(components, reference)
+    const backlog = await measureBacklog(components, reference, { mayEstimate: true })
       .catch(ignoreGone)
       .catch((error: unknown) => void telemetry.error('push_report_failed', { ...names, error }));
     const { depth, ageMs = 0 } = backlog ?? {};

@@ -1,0 +1,138 @@
+/** The work that shares a run with the tasks of the store. */
+
+import process from 'node:process';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { writeBacklogMetrics } from '../../../functions/backlog-metrics.ts';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { runOf } from '../../../lib/core/groups/offset-runs.ts';
+import type { Maintenance } from '../../../lib/ports/maintenance.ts';
+import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
+import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
+import {
+  changePolicies,
+  progressOf,
+  withPolicyRollout,
+} from '../../../lib/services/policies/change-policies.ts';
+import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { setTarget } from '../../../lib/services/push/manage-target.ts';
+import { reportTargets } from '../../../lib/services/push/report-targets.ts';
+import { batchOf, idOf } from '../../support/batches.ts';
+import { range } from '../../support/read/read-steps.ts';
+import { createSlowRuns, HOUR_MS, MINUTE_MS, RUN_MS, type SlowRuns } from './slow-runs.ts';
+
+const NEVER = new AbortController().signal;
+
+/** Lasts until the run's deadline. */
+function busyMaintenance({ open, clock }: SlowRuns): Maintenance {
+  return {
+    async run(signal) {
+      const report = await open().store.maintenance.run(signal);
+      await clock.wait(HOUR_MS, signal);
+      return report;
+    },
+  };
+}
+
+test('L12: orphans are dropped although maintenance uses the whole run', async () => {
+  const runs = createSlowRuns();
+  await runs.create('s', idOf(16));
+  const delayed = [{ index: 0, field: 'delay_ms', delay: { kind: 'after', ms: HOUR_MS } }];
+  await publishMessages(runs.setUp, { stream: 's', batch: batchOf('m'), delayed });
+  await runs.setUp.catalog.remove('s', idOf(16));
+
+  await runs.maintain({ maintenance: withOrphanRemoval(busyMaintenance(runs), runs.setUp) });
+  expect(runs.keysOf('M0')).toEqual(['!']);
+});
+
+test('POL6: a rollout beside busy maintenance stops within a page at the deadline, and skips nothing', async () => {
+  const runs = createSlowRuns();
+  const { setUp } = runs;
+  for (const at of range(1, 201)) await runs.create(`s${at}`, idOf(at));
+  const policy = {
+    kind: 'policy',
+    name: 'p',
+    pattern: '.*',
+    apply_to: 'all',
+    priority: 0,
+    definition: { 'max-age': '1D' },
+  };
+  await changePolicies(setUp, () => [policy], 0);
+  const saveSettings = async (...given) => {
+    await runs.sleep(13_000);
+    return await setUp.catalog.saveSettings(...given);
+  };
+  const slow = { ...setUp, catalog: { ...setUp.catalog, saveSettings } };
+  const maintenance = withPolicyRollout(busyMaintenance(runs), slow);
+
+  expect((await runs.maintain({ maintenance })).tookMs).toBeLessThan(RUN_MS + 5_000);
+  await runs.maintain({ maintenance });
+  expect(progressOf(await setUp.policies.load())).toEqual({
+    complete: true,
+    checked: 200,
+    changed: 200,
+  });
+});
+
+const DEAD_ROWS = 5_000;
+
+/** A pushed group with one waiting message, and a row for each of the dead messages that a trim has removed. */
+async function withRemovedRows(): Promise<SlowRuns> {
+  const runs = createSlowRuns();
+  const { setUp } = runs;
+  const reference = { stream: 's', group: 'g' };
+  await runs.create('s', idOf(1));
+  await declareGroup(setUp, reference, {
+    principal: ANYONE,
+    start: { position: { kind: 'first' } },
+  });
+  await publishMessages(setUp, { stream: 's', batch: batchOf(...Array(DEAD_ROWS + 1).fill('m')) });
+  for (const at of range(0, DEAD_ROWS / 50)) {
+    const { entry, state } = await setUp.groups.load(idOf(1), 'g');
+    const { epoch, version } = state;
+    const row = {
+      state: 'dead',
+      dueMs: 1,
+      epoch,
+      failures: 1,
+      expiries: 0,
+      delays: 0,
+      reason: '',
+      history: [],
+    };
+    const claimed = 50 * (at + 1);
+    const rows = range(50 * at, claimed).map((offset) => ({
+      after: { ...row, runs: runOf(offset, offset + 1) },
+    }));
+    await setUp.groups.change(entry, {
+      rows,
+      structure: { epoch, version, nextVersion: version + 1, claimed },
+    });
+  }
+  const { components } = runs.open({ pushCaller: { refusal: async () => undefined } });
+  await setTarget(components, reference, { principal: ANYONE, fields: { function: 'f' } });
+  await setUp.log.trim(idOf(1), DEAD_ROWS);
+  await runs.run(runs.sleep(MINUTE_MS));
+  return runs;
+}
+
+test('MO2: the report of a target does not read all rows that retention has removed', async () => {
+  const runs = await withRemovedRows();
+  const { components, telemetry } = runs.openSlow({ partitions: /^H/ });
+  const warn = vi.spyOn(telemetry, 'warn');
+  await components.push.wakeUps(0);
+  await runs.run(reportTargets({ components, telemetry }, NEVER));
+
+  expect(warn).toHaveBeenCalledWith('push_backlog', expect.objectContaining({ depth: 1 }));
+  expect(runs.seen.itemsRead).toBeLessThan(DEAD_ROWS / 2);
+});
+
+test('MO3: backlog metrics do not read all rows that retention has removed', async () => {
+  const runs = await withRemovedRows();
+  const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  const settings = { backlogMetrics: { namespace: 'n', patterns: ['s'] } };
+  await runs.run(writeBacklogMetrics({ ...runs.openSlow({ partitions: /^H/ }), settings }, NEVER));
+
+  expect(write).toHaveBeenCalledWith(expect.stringContaining('"Depth":1,'));
+  expect(runs.seen.itemsRead).toBeLessThan(DEAD_ROWS / 2);
+});
