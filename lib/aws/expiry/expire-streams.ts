@@ -6,13 +6,14 @@ import {
   advanceCountdown,
   type Countdown,
   deleteAfterMs,
+  type ExpiryObstacle,
   groupObstacle,
   holdingEverything,
   postponed,
 } from '../../core/log/expiry.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { loadHolders } from '../groups/list-groups.ts';
+import { holdersOf } from '../groups/list-groups.ts';
 import { cancelDue, type DueItem, deleteDue, putDue } from '../maintenance/due-work.ts';
 import { hexValue, numberValue } from '../shared/attribute.ts';
 import { underGeneration } from '../shared/generations.ts';
@@ -83,6 +84,8 @@ function startSurvey(context: AwsContext, ids: ReadonlySet<StreamId>): Survey {
   const endMs = context.clock.elapsedMs() + INSPECTION_MS_MAX;
   const skipped = new Set<StreamId>();
   async function inspectOrSkip(id: StreamId): Promise<Candidate | undefined> {
+    // The deadline does not stop the stream loader.
+    context.signal?.throwIfAborted();
     if (context.clock.elapsedMs() < endMs) return await inspect(context, id);
     skipped.add(id);
     return undefined;
@@ -137,12 +140,23 @@ async function inspect(context: AwsContext, id: StreamId): Promise<Candidate | u
       await cancelDue(table, { kind: 'expiry', streamId: id, dueMs: stored.checkMs });
     return undefined;
   }
-  const holders =
-    stream.tail.groups === 0 ? [] : await loadHolders(context, stream, holdingEverything);
-  const obstacle = groupObstacle(holders, state);
+  const obstacle = await findUnfinishedGroup(context, stream);
   if (obstacle === undefined)
     return { stream, countdown, binds: (await table.get(registryKey(stream.name)))?.['b'] };
   await postpone(context, { stream, countdown }, obstacle);
+  return undefined;
+}
+
+async function findUnfinishedGroup(
+  context: AwsContext,
+  stream: CachedStream,
+): Promise<ExpiryObstacle | undefined> {
+  if (stream.tail.groups === 0) return undefined;
+  const state = streamStateOf(stream);
+  for await (const holder of holdersOf(context, stream, holdingEverything)) {
+    const obstacle = groupObstacle([holder], state);
+    if (obstacle) return obstacle;
+  }
   return undefined;
 }
 

@@ -18,7 +18,7 @@ import type { AwsContext } from '../aws-context.ts';
 import { textOf } from '../shared/attribute.ts';
 import type { Item, Table } from '../shared/table.ts';
 import { groupListPartition, hotKey, tailKey } from '../shared/table-key.ts';
-import { getAll, listByName, queryAll } from '../shared/table-reads.ts';
+import { getAll, listByName, queryPages } from '../shared/table-reads.ts';
 import { loadAnchor, type TableContext } from '../shared/transaction-visibility.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import type { GroupCache } from './group-cache.ts';
@@ -58,32 +58,46 @@ export function listGroupNames(
   return listByName(table, { k: groupListPartition(streamId), entriesOf }, query);
 }
 
-export async function loadHolders(
-  context: TableContext & Pick<AwsContext, 'uptime'>,
+type HolderContext = TableContext & Pick<AwsContext, 'uptime'>;
+
+const HOLDERS_PER_PAGE = 1_000;
+
+export function loadHolders(
+  context: HolderContext,
+  stream: CachedStream,
+): Promise<readonly RetentionHolder[]> {
+  return Array.fromAsync(holdersOf(context, stream));
+}
+
+/** Reads the groups as the caller iterates. */
+export async function* holdersOf(
+  context: HolderContext,
   { name, tail: { streamId, first } }: CachedStream,
   adjust = (settings: GroupSettings): GroupSettings => settings,
-): Promise<readonly RetentionHolder[]> {
-  const { table } = context;
+): AsyncGenerator<RetentionHolder> {
   await loadAnchor(context, tailKey(name));
-  const items = await Array.fromAsync(queryAll(table, { k: groupListPartition(streamId) }));
-  const entries = items
-    .map((item) => decodeGroupItem(item, streamId))
-    .map((entry) => ({ ...entry, settings: adjust(entry.settings) }));
-  const holders: RetentionHolder[] = [];
   let uptime: Uptime | undefined;
-  for (const { entry, hot } of await withHot(table, entries)) {
+  for await (const { entry: stored, hot } of allGroups(context.table, streamId)) {
     if (hot === undefined) continue;
+    const entry = { ...stored, settings: adjust(stored.settings) };
     const committed = Math.max(await lowestHeld(context, { entry, ...hot }, first), first);
     const inactiveAfterMs = entry.push ? undefined : entry.settings.inactiveAfterMs;
     if (inactiveAfterMs === undefined) {
-      holders.push({ group: entry.name, committed });
+      yield { group: entry.name, committed };
       continue;
     }
     uptime ??= await context.uptime.load();
     const inactiveAtMs = endOfDisuse(uptime, hot.state.usedMs, inactiveAfterMs);
-    holders.push({ group: entry.name, committed, inactiveAtMs });
+    yield { group: entry.name, committed, inactiveAtMs };
   }
-  return holders;
+}
+
+async function* allGroups(table: Table, id: StreamId): AsyncGenerator<Listed> {
+  const range = { k: groupListPartition(id), limit: HOLDERS_PER_PAGE };
+  for await (const items of queryPages(table, range)) {
+    const entries = items.map((item) => decodeGroupItem(item, id));
+    yield* await withHot(table, entries);
+  }
 }
 
 const RETRY_SCANS_MAX = 4;

@@ -1,6 +1,8 @@
 /** `delete_after` on a stage whose streams, bindings or delayed messages no run can read. */
 import { expect, test } from 'vitest';
 import { encodeBinding } from '../../../lib/aws/exchanges/exchange-item.ts';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
@@ -87,3 +89,32 @@ test.each([
     expect(runs.keysOf('Rs')).toEqual(['live']);
   },
 );
+
+test('T21: no further stream is inspected after the deadline', async () => {
+  const runs = createSlowRuns();
+  for (const at of range(1, 101)) await runs.create(`s${at}`, idOf(at), EXPIRING);
+  await countDown(runs);
+  const stop = new AbortController();
+  let tails = 0;
+  const get = (key) => {
+    if (key.k.startsWith('T') && ++tails === 1) stop.abort();
+    return runs.table.get(key);
+  };
+  await runs.run(runs.open({ table: { ...runs.table, get } }).store.maintenance.run(stop.signal));
+  expect(stop.signal.aborted).toBe(true);
+  expect(tails).toBeLessThan(50);
+});
+
+test('T22: a stream with many unfinished groups does not hold up the expiry of others', async () => {
+  const runs = createSlowRuns();
+  await runs.create('plain', idOf(1), EXPIRING);
+  await runs.create('read', idOf(2), EXPIRING);
+  await publishMessages(runs.setUp, { stream: 'read', batch: batchOf('m') });
+  const declared = { principal: ANYONE, start: { position: { kind: 'first' } } };
+  for (const at of range(0, 20))
+    await declareGroup(runs.setUp, { stream: 'read', group: `g${at}` }, declared);
+  await countDown(runs);
+
+  await runs.maintain(runs.openSlow({ partitions: /^U/, itemMs: 5_000, itemsMax: 1 }).store);
+  expect(runs.keysOf('Rs')).toEqual(['read']);
+});
