@@ -31,6 +31,19 @@ test('Q5 Q10 DL6: a queue accounts for every message under faults', async () => 
   expect(code).toBe(0);
 });
 
+test('T11: the simulation reaches a resumed scan, and detects a fault in it', async () => {
+  const { code, output } = await simulate(
+    '--scenario',
+    'collecting',
+    '--mutation',
+    'resumed-scan-skipped',
+  );
+
+  expect(output).toMatch(/^seed \d+ of collecting/m);
+  expect(output).not.toContain('PROGRAM_FAILED');
+  expect(code).toBe(1);
+});
+
 test('a failed run prints its seed, the violation and the replay command', async () => {
   const { code, output } = await simulate(
     '--mutation',

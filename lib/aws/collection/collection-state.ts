@@ -2,16 +2,12 @@
  * What the collector saves on the control item (PROTOCOL R44). Attribute `cs` is written whole, and all that it says
  * stays true, so an older value only repeats work.
  */
-import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib';
-import { bytesOf, bytesValue, numberOf, numberValue } from '../shared/attribute.ts';
+import { decodeProgress, encodeProgress } from '../segments/saved-progress.ts';
+import { numberOf, numberValue } from '../shared/attribute.ts';
 import type { Item, Table } from '../shared/table.ts';
 import { controlKey } from '../shared/table-key.ts';
 import { unlessDamaged } from '../shared/unless-damaged.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
-
-/** Part of the checksum. Change it with the types below, so that builds ignore each other's state. */
-const STATE_VERSION = 1;
-const CHECKSUM_BYTES = 4;
 
 /** Summarizes the refs of offsets [base, end). The base is that of an index item, or of the tail. */
 export interface IndexSpan {
@@ -92,13 +88,8 @@ export function decodePosition(control: Item): ChunkPosition | undefined {
   }));
 }
 
-/** A state that is damaged, or older than a restore, counts as empty. */
 export function decodeState(control: Item, stream: CachedStream): CollectionState {
-  const stored = control['cs'] && unlessDamaged(() => bytesOf(control, 'cs'));
-  if (stored === undefined) return { deferred: [] };
-  const body = stored.subarray(CHECKSUM_BYTES);
-  const isValid = checksumOf(body, stream).equals(stored.subarray(0, CHECKSUM_BYTES));
-  return isValid ? JSON.parse(inflateRawSync(body).toString()) : { deferred: [] };
+  return decodeProgress<CollectionState>(control['cs'], stream) ?? { deferred: [] };
 }
 
 export async function saveState(
@@ -106,14 +97,13 @@ export async function saveState(
   stream: CachedStream,
   { state, position }: { readonly state: CollectionState; readonly position?: ChunkPosition },
 ): Promise<void> {
-  const body = deflateRawSync(JSON.stringify(state));
   await table.update(
     {
       key: controlKey(stream.tail.streamId),
       update: `SET #cs = :state${position ? ', #cp = :position, #cf = :full' : ''}`,
       condition: 'attribute_exists(#k)',
       values: {
-        ':state': bytesValue(Buffer.concat([checksumOf(body, stream), body])),
+        ':state': encodeProgress(state, stream),
         ...(position && {
           ':position': numberValue(position.positionMs),
           ':full': numberValue(position.fullPassMs),
@@ -122,12 +112,4 @@ export async function saveState(
     },
     'hint',
   );
-}
-
-/** Offsets are assigned again after a restore. Every build's repair records it, also one that does not know `cs`. */
-function checksumOf(body: Uint8Array, { tail, restores }: CachedStream): Buffer {
-  const scope = `${STATE_VERSION} ${tail.streamId} ${restores?.at(-1)?.at ?? 0}`;
-  const checksum = Buffer.alloc(CHECKSUM_BYTES);
-  checksum.writeUInt32BE(crc32(body, crc32(scope)));
-  return checksum;
 }

@@ -73,9 +73,12 @@ function wantedMarkers(
   stems: readonly string[],
   sinceMs: number,
 ): ObjectIdentifier[] {
+  const wanted = new Set(stems);
+  const lengths = [...new Set(stems.map(({ length }) => length))];
+  const hasStem = (key: string): boolean =>
+    lengths.some((length) => wanted.has(key.slice(0, length)));
   return DeleteMarkers.filter(
-    ({ Key = '', LastModified }) =>
-      Number(LastModified) >= sinceMs - MARGIN_MS && stems.some((stem) => Key.startsWith(stem)),
+    ({ Key = '', LastModified }) => Number(LastModified) >= sinceMs - MARGIN_MS && hasStem(Key),
   ).map(({ Key, VersionId }) => ({ Key, VersionId }));
 }
 

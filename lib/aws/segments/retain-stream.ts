@@ -24,6 +24,8 @@ import { sealedSegments } from './stream-segments.ts';
 
 /** A retry follows a concurrent trim or a completed maintenance task. */
 const ATTEMPTS_MAX = 16;
+/** About a second of reading. The stream's task drops the rest. */
+const DROPPED_SEGMENTS_MAX = 20_000;
 
 export interface RetentionPoint {
   readonly nowMs: number;
@@ -86,6 +88,7 @@ async function planDrop(
   if (max_age === null && max_length === null && max_length_bytes === null) return { dropBelow };
   const free: RetentionInput = { settings: effective, next, bytes, nowMs, holders: [] };
   let complete: RetentionInput | undefined;
+  let dropped = 0;
   for await (const segment of sealedSegments(table, tail.streamId, tail.first)) {
     let verdict = evaluateSegment(segment, free);
     if (verdict.kind === 'drop') {
@@ -104,6 +107,7 @@ async function planDrop(
       };
     }
     dropBelow = segment.end;
+    if (++dropped === DROPPED_SEGMENTS_MAX) return { dropBelow, expiresMs: nowMs };
   }
   return { dropBelow };
 }

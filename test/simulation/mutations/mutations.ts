@@ -1,5 +1,6 @@
 /** Each mutation breaks a condition or an ordering of the storage protocol. The simulation must detect all of them. */
 
+import { COLLECTION_MUTATIONS } from './collection-mutations.ts';
 import { COMMIT_MUTATIONS } from './commit-mutations.ts';
 import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
 import { CRASH_MUTATIONS } from './crash-mutations.ts';
@@ -45,6 +46,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...COMMIT_MUTATIONS,
   ...SEGMENT_MUTATIONS,
   ...PACKING_MUTATIONS,
+  ...COLLECTION_MUTATIONS,
   ...REPLAY_MUTATIONS,
   ...DRAFT_MUTATIONS,
   ...KEY_INDEX_MUTATIONS,

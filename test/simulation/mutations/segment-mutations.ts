@@ -16,9 +16,9 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: SEAL,
-        find: 'for await (const ref of contiguousRefs(table, tail.streamId, range)) {',
+        find: 'for await (const ref of readRefs(table, tail.streamId, range)) {',
         replace:
-          'for (const ref of [...await Array.fromAsync(contiguousRefs(table, tail.streamId, range)), ...placeRefs(tail, tail.refs)]) {',
+          'for (const ref of [...await Array.fromAsync(readRefs(table, tail.streamId, range)), ...placeRefs(tail, tail.refs)]) {',
       },
       {
         file: SEAL,

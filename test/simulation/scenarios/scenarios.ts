@@ -20,6 +20,7 @@ import {
   setToken,
   trim,
 } from './change-streams.ts';
+import { COLLECTION_SCENARIO } from './collection-scenario.ts';
 import { acknowledge, changeConsumerLimit } from './consume.ts';
 import { CONSUMER_SCENARIOS } from './consumer-scenarios.ts';
 import { DELAY_SCENARIOS } from './delay-scenarios.ts';
@@ -200,6 +201,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   ...SEGMENT_SCENARIOS,
+  COLLECTION_SCENARIO,
   REPLAY_SCENARIO,
   ...DRAFT_SCENARIOS,
   ...KEY_INDEX_SCENARIOS,

@@ -1,0 +1,182 @@
+/** The tasks of a stream whose history does not fit in one run. A run lasts three modelled seconds. */
+import { expect, test } from 'vitest';
+import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
+import { retainStream } from '../../../lib/aws/segments/retain-stream.ts';
+import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
+import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
+import { bytesOf, bytesValue, textValue } from '../../../lib/aws/shared/attribute.ts';
+import { controlKey } from '../../../lib/aws/shared/table-key.ts';
+import { type HistoryShape, ITEM_REFS, MESSAGE_BYTES } from './generated-stream.ts';
+import { HistoryRig, HOUR_MS, type TaskStep } from './history-rig.ts';
+
+const WEEK_MS = 168 * HOUR_MS;
+/** Its index takes more than one run to read. */
+const LONG: HistoryShape = { inSegment: 1_600, packed: 2, unpacked: 128_000, perSecond: 35 };
+/** Its chunks take more than one run to delete. */
+const PACKED: HistoryShape = { inSegment: 1_600, packed: 8, unpacked: 1_600 };
+const OLD: HistoryShape = {
+  inSegment: 16,
+  collected: 8_000,
+  packed: 2,
+  unpacked: 16,
+  perSecond: 0.01,
+};
+
+async function open(shape: HistoryShape) {
+  const rig = new HistoryRig();
+  return { rig, stream: await rig.add(shape) };
+}
+
+test('T11: a long index is read about once, and only the chunks that it does not name are deleted', async () => {
+  const { rig, stream } = await open(LONG);
+  const orphan = stream.sealedEnd + 5_000;
+  stream.lateCommits.set(orphan, 7).set(stream.next - 1, 2_000);
+
+  expect(await rig.finish(stream)).toBeGreaterThan(1);
+
+  const { chunks, sealedEnd, next } = stream;
+  expect([7, 2_000, orphan].map((at) => chunks.present[at])).toEqual([1, 1, 0]);
+  expect([chunks.count(0, sealedEnd), chunks.count(sealedEnd)]).toEqual([2, LONG.unpacked - 1]);
+  expect(rig.read.indexItems).toBeLessThan((2 * next) / ITEM_REFS);
+  expect(rig.told).toEqual([]);
+});
+
+test('T11: a pass ends although the stream grows faster than it is read', async () => {
+  const { rig, stream } = await open({ ...LONG, unpacked: 3_200_000 });
+  let next = 0;
+  do {
+    next += LONG.unpacked;
+    await rig.publishTo(stream, next);
+  } while (next < stream.next / 2 && !(await rig.run(stream, 3_000)));
+
+  expect(next).toBeLessThan(stream.next / 2);
+  expect(stream.chunks.count(0, stream.sealedEnd)).toBe(0);
+});
+
+test('a gap at the end of a long index stops the pass, and the next one starts again', async () => {
+  const { rig, stream } = await open(LONG);
+  const lost = stream.next / ITEM_REFS - 2;
+  stream.index.present[lost] = 0;
+
+  await rig.finish(stream);
+  expect(stream.chunks.count()).toBe(stream.next);
+  expect(rig.told).toEqual(['collection_skipped']);
+
+  stream.index.present[lost] = 1;
+  await rig.finish(stream);
+  expect(stream.chunks.count()).toBe(LONG.unpacked);
+});
+
+test('the chunks of an index item that is lost after the scan are kept', async () => {
+  const { rig, stream } = await open(PACKED);
+  expect(await rig.run(stream, 4_000)).toBe(false);
+  stream.index.present[stream.next / ITEM_REFS - 2] = 0;
+
+  await rig.finish(stream);
+
+  expect(stream.chunks.count()).toBe(PACKED.unpacked);
+});
+
+test.each([
+  ['a changed byte', (saved: Uint8Array) => bytesValue(saved.with(20, saved[20] ^ 1))],
+  ['no bytes', () => bytesValue(new Uint8Array())],
+  ['another type', () => textValue('{}')],
+])('a collection starts again if its saved state has %s', async (_, damage) => {
+  const { rig, stream } = await open(PACKED);
+  const key = controlKey(stream.id);
+  expect(await rig.run(stream, 4_000)).toBe(false);
+  await rig.set(key, { cs: damage(bytesOf(await rig.table.get(key), 'cs')), cp: textValue('x') });
+
+  await rig.finish(stream);
+
+  expect([stream.chunks.count(), stream.chunks.count(stream.sealedEnd)]).toEqual([1_600, 1_600]);
+});
+
+test('spare tasks after a long pass list nothing, and become one task', async () => {
+  const { rig, stream } = await open(PACKED);
+  const tasks = async () => (await findDue(rig.table, rig.nowMs + 2 * HOUR_MS)).length;
+  await rig.finish(stream);
+  const { listings } = rig.read;
+  expect(await tasks()).toBe(1);
+
+  for (let spare = 0; spare < 3; spare++) await rig.finish(stream);
+
+  expect([rig.read.listings, await tasks()]).toEqual([listings, 2]);
+});
+
+test('T11: later passes skip the history, also behind an unpacked segment, until that is dropped', async () => {
+  const { rig, stream } = await open({ ...OLD, hasStraggler: true });
+  await rig.finish(stream);
+  const first = { ...rig.read };
+  rig.nowMs += HOUR_MS;
+
+  expect(await rig.finish(stream)).toBe(1);
+  expect(rig.read.listings - first.listings).toBeLessThan(OLD.collected / 1_000);
+  expect(rig.read.segmentItems - first.segmentItems).toBeLessThan(OLD.collected / 2);
+  expect(stream.chunks.count()).toBe(32);
+
+  await rig.trim(stream, 3_000 * OLD.inSegment);
+  await rig.finish(stream);
+  const { chunks, pieces, segments } = stream;
+  expect([chunks.count(), pieces.count(), segments.count()]).toEqual([16, 5_002, 5_002]);
+});
+
+test('the weekly listing continues in the next pass, and finds an upload behind the position', async () => {
+  const { rig, stream } = await open({ ...OLD, inSegment: 1_600, collected: 1_000 });
+  await rig.finish(stream);
+  const orphans = [5, 1_500_000, stream.sealedEnd - 1];
+  const stored = () => orphans.map((at) => stream.chunks.present[at]);
+  for (const at of orphans) stream.chunks.present[at] = 1;
+
+  rig.nowMs += WEEK_MS;
+  await rig.finish(stream);
+  expect(stored()).toEqual([0, 1, 0]);
+
+  rig.nowMs += HOUR_MS;
+  await rig.finish(stream);
+  expect(stored()).toEqual([0, 0, 0]);
+});
+
+test('the piece of an old segment whose item is lost is kept, and reported', async () => {
+  const { rig, stream } = await open({ ...OLD, collected: 2_000 });
+  await rig.finish(stream);
+  stream.segments.present[1_500] = 0;
+  rig.nowMs += WEEK_MS;
+
+  await rig.finish(stream);
+
+  expect(stream.pieces.count()).toBe(2_002);
+  expect(rig.told).toContain('collection_skipped');
+});
+
+test('T5: retention drops more segments than a run can read', async () => {
+  const rig = new HistoryRig();
+  const stream = await rig.add({ ...OLD, collected: 90_000 }, { max_age: HOUR_MS });
+  const step: TaskStep = async (context, loaded) =>
+    (await retainStream(context, loaded, { nowMs: rig.nowMs })).expiresMs <= rig.nowMs;
+
+  expect(await rig.finish(stream, { step, runsMax: 5 })).toBeGreaterThan(1);
+
+  expect((await rig.open().streams.loadById(stream.id)).tail.first).toBe(stream.sealedEnd);
+});
+
+test('a segment with more refs than a run can read is sealed', async () => {
+  const { rig, stream } = await open({ inSegment: 16, unpacked: 160_016, isClosed: true });
+
+  expect(await rig.finish(stream, { step: sealSegments, runsMax: 5 })).toBeGreaterThan(1);
+
+  expect(decodeSegment(await rig.table.get(segmentKey(stream.id, 0)))).toMatchObject({
+    end: 160_000,
+    bytes: 160_000 * MESSAGE_BYTES,
+    firstTimeMs: stream.timeMs(0),
+    lastTimeMs: stream.timeMs(159_999),
+  });
+});
+
+test('sealing does not read the active segment', async () => {
+  const { rig, stream } = await open(PACKED);
+
+  await rig.finish(stream, { step: sealSegments });
+
+  expect(rig.read.indexItems).toBe(0);
+});
