@@ -51,7 +51,7 @@ export const OPERATION_UNITS = {
   /** A maintenance check of a stream's segments that finds no work. */
   keepSegments: units({ writeUnits: 2, readUnits: 9 }),
   /** Excludes the maintenance check and the pieces. */
-  packSegment: units({ writeUnits: 4, readUnits: 3 }),
+  packSegment: units({ writeUnits: 4, readUnits: 2 }),
   /** Add a GET per chunk and a read unit per 144 publishes. */
   packPiece: units({ puts: 1, writeUnits: 5, readUnits: 1 }),
   /** Written by the spill that passes a multiple of 128 messages. */

@@ -29,6 +29,7 @@ import { REBUILD_ROWS } from './rebuild-rows.ts';
 import { REPAIR_ROWS } from './repair-rows.ts';
 import { REPLAY_CPU_ROWS } from './replay-cpu-rows.ts';
 import { REPLAY_ROWS } from './replay-rows.ts';
+import { SCALE_ROWS } from './scale-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
 import { SINGLE_ROWS } from './single-rows.ts';
 import { STREAM_CLIENT_ROWS } from './stream-client-rows.ts';
@@ -134,6 +135,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...REPAIR_ROWS,
       ...REPLAY_ROWS,
       ...REPLAY_CPU_ROWS,
+      ...SCALE_ROWS,
       ...TODAY_ROWS,
     }),
   };

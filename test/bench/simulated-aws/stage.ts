@@ -114,6 +114,7 @@ export function createStage(
       pushInvocations,
       autoExpress,
       memoryMb: stores.memoryMb,
+      packing: stores.packing,
       throttledMs: stores.throttledMs,
       pushCaller: push,
       ...guardStores(stores, admit),
