@@ -23,6 +23,8 @@ test('set variables override the defaults', () => {
     VARVE_FUNCTION_FOLLOW_MAX: '500ms',
     VARVE_INSECURE: 'true',
     VARVE_PUSH_INVOCATIONS: '2',
+    VARVE_ASSIST_FUNCTION: 'assist',
+    VARVE_TABLE_WRITE_UNITS: '600',
     VARVE_AUTO_EXPRESS: 'false',
     AWS_ENDPOINT_URL: 'http://127.0.0.1:4566',
   };
@@ -31,6 +33,8 @@ test('set variables override the defaults', () => {
     waitMsMax: 2_000,
     followMsMax: 500,
     pushInvocations: 2,
+    assistFunction: 'assist',
+    tableWriteUnits: 600,
     autoExpress: false,
     insecure: true,
     endpoint: 'http://127.0.0.1:4566',
@@ -42,6 +46,7 @@ test('T19: a function accepts auto_express: all', () => {
 });
 
 test.each([
+  [{ VARVE_TABLE_WRITE_UNITS: 'many' }, 'VARVE_TABLE_WRITE_UNITS must be 0 or more, not "many"'],
   [{ VARVE_AUTO_EXPRESS: 'on' }, 'VARVE_AUTO_EXPRESS must be true, false or all, not "on"'],
   [{ VARVE_BUCKET: '' }, 'VARVE_BUCKET is not set'],
   [{ VARVE_TABLE: undefined }, 'VARVE_TABLE is not set'],

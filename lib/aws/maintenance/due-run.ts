@@ -67,7 +67,7 @@ export class DueRun {
   readonly #handedOver = new Set<string>();
   /** The names of the sequences that ended since the latest listing began, which may still show their tasks. */
   readonly #endedSinceListing = new Set<string>();
-  readonly #endedSinceReview = new Set<string>();
+  readonly #ended = new Set<string>();
   /** The ids of failed and waiting tasks. They stay due, but are not tried again in this run. */
   readonly #setAside = new Set<string>();
   /** A function must not return before all of these have ended. */
@@ -100,10 +100,8 @@ export class DueRun {
     return this.#report();
   }
 
-  /** The progress since the previous call. */
-  takeProgress(): Progress {
-    const finished = this.#endedSinceReview.difference(this.#unfinished).size;
-    this.#endedSinceReview.clear();
+  progress(): Progress {
+    const finished = this.#ended.difference(this.#unfinished).size;
     return { unfinished: [...this.#unfinished.values()], finished };
   }
 
@@ -180,7 +178,7 @@ export class DueRun {
     // A sequence that ends just as it is handed over is not sent.
     this.#handedOver.delete(name);
     this.#endedSinceListing.add(name);
-    this.#endedSinceReview.add(name);
+    this.#ended.add(name);
     this.#listing.withTombstones ||= hasTombstone;
   }
 

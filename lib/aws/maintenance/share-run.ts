@@ -12,13 +12,14 @@ export async function runShared(
   assistants: Assistants,
   clock: Clock,
 ): Promise<WorkReport> {
-  const review = (): void => {
-    const { unfinished, finished } = run.takeProgress();
-    // Otherwise the run is on course to finish before the next review.
-    if (unfinished.length > finished) deal(run, unfinished, assistants);
-    cancel = clock.alarm(REVIEW_EVERY_MS, review);
+  const review = (isFirst: boolean): void => {
+    const { unfinished, finished } = run.progress();
+    // Only once, because a steady supply of quick tasks would hide the slow ones.
+    const maySoonEnd = isFirst && finished >= unfinished.length;
+    if (!maySoonEnd) deal(run, unfinished, assistants);
+    cancel = clock.alarm(REVIEW_EVERY_MS, () => review(false));
   };
-  let cancel = clock.alarm(REVIEW_EVERY_MS, review);
+  let cancel = clock.alarm(REVIEW_EVERY_MS, () => review(true));
   try {
     return await run.run();
   } finally {

@@ -2,9 +2,13 @@
 import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { createInvoke, createInvokeSigner } from '../../../lib/aws/sdk/invoke-function.ts';
+import {
+  createInvoke,
+  createInvokeAssist,
+  createInvokeSigner,
+} from '../../../lib/aws/sdk/invoke-function.ts';
 import { InvokeRefused } from '../../../lib/aws/shared/retry-invoke.ts';
 
 const CREDENTIALS = {
@@ -102,4 +106,51 @@ describe('an invocation', () => {
     await expect(invoke()).rejects.toBeInstanceOf(InvokeRefused);
     close();
   });
+});
+
+describe('a call of assist', () => {
+  const EVENT = { job: 'delivery', loop: 'checks', until_ms: 1 };
+  const REPORT = { done: 1, failed: 0, overdueMs: 2 };
+
+  async function call(server, { timeoutMs = 600_000, protocol = 'http' } = {}) {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void server.close());
+    const invoke = createInvokeAssist({
+      region: 'eu-west-1',
+      functionName: 'varve-dev-assist',
+      endpoint: `${protocol}://127.0.0.1:${server.address().port}`,
+      credentials: async () => CREDENTIALS,
+    });
+    return await invoke(EVENT, timeoutMs);
+  }
+
+  const answering = (status, body) =>
+    createServer((_, response) => response.writeHead(status).end(JSON.stringify(body)));
+
+  test('AS4: returns no report if Lambda throttles it', async () => {
+    expect(await call(answering(429, { message: 'Rate Exceeded.' }))).toBeUndefined();
+  });
+
+  test.for([
+    [403, { Message: 'not authorized' }],
+    [200, { errorType: 'Runtime.OutOfMemory' }],
+    [200, null],
+  ])('AS4: fails with status %i and %j', async ([status, body]) => {
+    await expect(call(answering(status, body))).rejects.toThrow(JSON.stringify(body));
+  });
+
+  test('AS4: fails at its timeout', async () => {
+    await expect(call(createServer(), { timeoutMs: 50 })).rejects.toThrow('aborted');
+  });
+
+  test('AS4: gives up on a connection that is never established, but waits for a long job', async () => {
+    const slow = createServer();
+    const report = call(slow);
+    const [request, response] = await once(slow, 'request');
+    await expect(call(createTcpServer(), { protocol: 'https' })).rejects.toThrow('took no request');
+    response.end(JSON.stringify(REPORT));
+
+    expect(request.headers['x-amz-invocation-type']).toBe('RequestResponse');
+    expect(await report).toEqual(REPORT);
+  }, 60_000);
 });

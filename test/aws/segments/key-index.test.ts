@@ -310,6 +310,8 @@ test('T25: a step that cannot reach the bucket lists nothing, and the next run i
 
 test('T25: a replaced index is collected, and is no orphan meanwhile', async () => {
   const rig = await openHistory();
+  // Otherwise the first history's collection would run beside the merge.
+  await rig.pass(6 * HOUR_MS);
   await rig.addSegments(8);
   await rig.pass(MINUTE_MS);
   const orphans = (await findings(rig)).filter(({ what }) => what.includes('/k/'));

@@ -10,9 +10,15 @@ import { sealedFrom } from '../../../lib/aws/segments/stream-segments.ts';
 import { listValue, numberValue } from '../../../lib/aws/shared/attribute.ts';
 import { controlKey, tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { encodeIndexItem } from '../../../lib/aws/streams/stream-index.ts';
-import { chunkObjectName, parseChunkObjectName, segmentObjectName } from '../../../lib/format/object-key.ts';
+import {
+  chunkObjectName,
+  parseChunkObjectName,
+  segmentObjectName,
+} from '../../../lib/format/object-key.ts';
+import { SegmentBuilder } from '../../../lib/format/segments/segment-builder.ts';
 import { encodeUlid } from '../../../lib/format/ulid.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { batchOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 
 const REFS_PER_ITEM = 16;
@@ -126,7 +132,9 @@ export class BusyStream {
       timeMs,
       opensSegment: offset === base && (seals || base === 0),
     }));
-    await this.#stage.table.put({ item: encodeIndexItem(this.streamId, { base, timeBelowMs, refs }) });
+    await this.#stage.table.put({
+      item: encodeIndexItem(this.streamId, { base, timeBelowMs, refs }),
+    });
     if (seals) await this.#seal(isPacked);
     this.next += REFS_PER_ITEM;
     return refs;
@@ -146,9 +154,14 @@ export class BusyStream {
       lastTimeMs: this.#timeOf(end - 1),
     });
     if (isPacked) {
-      // Only the key index reads a seeded piece, and passes over it as damaged.
-      const piece = { ulid: this.#ulidOf(end), count: end - first, bytes: 64, indexStart: 32 };
-      await objects.put(segmentObjectName({ streamId, first, end, ...piece }), new Uint8Array(64));
+      const count = end - first;
+      const builder = new SegmentBuilder(first, SEGMENT_BYTES);
+      const batch = batchOf(...Array(count).fill('event'));
+      const blocks = builder.add({ ...batch, base: first, timeMs: this.#timeOf(first) });
+      const { rest, indexStart } = builder.finish();
+      const bytes = Buffer.concat([blocks, rest].flat());
+      const piece = { ulid: this.#ulidOf(end), count, bytes: bytes.length, indexStart };
+      await objects.put(segmentObjectName({ streamId, first, end, ulid: piece.ulid }), bytes);
       Object.assign(item, { o: listValue(pieceValue(piece)), p: numberValue(this.#timeOf(end)) });
     } else await scheduleSegments(this.#context(), streamId);
     await table.put({ item });
@@ -165,7 +178,8 @@ export class BusyStream {
     const segment = [first + 1, first * this.#refBytes, this.#timeOf(first)];
     await this.#stage.table.update({
       key: tailKey(this.#name),
-      update: 'SET #n[0] = :next, #b = :next, #l = :last, #y = :bytes, #a = :time, #g = :segment ADD #w :work',
+      update:
+        'SET #n[0] = :next, #b = :next, #l = :last, #y = :bytes, #a = :time, #g = :segment ADD #w :work',
       values: {
         ':next': numberValue(this.next),
         ':last': numberValue(this.next - 1),

@@ -32,7 +32,10 @@ export async function numberedDelays(stage, count: number, prefix = 'delayed') {
     const stream = streams[index % count];
     const numbers = range(stream.sent, stream.sent + size);
     stream.sent += size;
-    const isAccepted = await store(stream, batchOf(...numbers.map((n) => `${n}`.padEnd(BODY_BYTES))));
+    const isAccepted = await store(
+      stream,
+      batchOf(...numbers.map((n) => `${n}`.padEnd(BODY_BYTES))),
+    );
     totals[isAccepted ? 'accepted' : 'refused'] += size;
     if (isAccepted) for (const number of numbers) stream.accepted.set(number, dueMs);
   }

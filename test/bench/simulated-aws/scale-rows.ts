@@ -24,15 +24,39 @@ const MEBIBYTES = { bytes: 1024 * 1024 };
 const HIGHER_IS_BETTER = new Set(['merged/s', 'deleted chunks', 'schedules/s']);
 
 const ROWS = {
-  '750 publishes a second to one stream for six hours': [measurePacking, { ...SINGLES, rate: 750, minutes: 360 }],
-  '10 000 publishes a second over 32 streams, before collection': [measurePacking, { ...SINGLES, rate: 10_000, streams: 32, minutes: 15 }],
-  '10 000 publishes a second over 32 streams that all collect': [measurePacking, { ...SINGLES, rate: 10_000, streams: 32, minutes: 15, packedHours: 2.1 }],
-  '900 publishes a second over 16 streams at 512 MB': [measurePacking, { weight: 16, rate: 900, streams: 16, minutes: 20, maintainMemoryMb: 512 }],
-  '400 publishes a second over 8 streams without assistants': [measurePacking, { ...SINGLES, rate: 400, streams: 8, minutes: 60, packedHours: 2.1, pushInvocations: 1 }],
-  '500 MiB a second over 32 streams': [measurePacking, { ...MEBIBYTES, rate: 500, streams: 32, minutes: 8 }],
-  'a stream with 7 million unpacked publishes': [measureRecovery, { ...SINGLES, rate: 600, minutes: 200 }],
+  '750 publishes a second to one stream for six hours': [
+    measurePacking,
+    { ...SINGLES, rate: 750, minutes: 360 },
+  ],
+  '10 000 publishes a second over 32 streams, before collection': [
+    measurePacking,
+    { ...SINGLES, rate: 10_000, streams: 32, minutes: 15 },
+  ],
+  '10 000 publishes a second over 32 streams that all collect': [
+    measurePacking,
+    { ...SINGLES, rate: 10_000, streams: 32, minutes: 15, packedHours: 2.1 },
+  ],
+  '900 publishes a second over 16 streams at 512 MB': [
+    measurePacking,
+    { weight: 16, rate: 900, streams: 16, minutes: 20, maintainMemoryMb: 512 },
+  ],
+  '400 publishes a second over 8 streams without assistants': [
+    measurePacking,
+    { ...SINGLES, rate: 400, streams: 8, minutes: 60, packedHours: 2.1, pushInvocations: 1 },
+  ],
+  '500 MiB a second over 32 streams': [
+    measurePacking,
+    { ...MEBIBYTES, rate: 500, streams: 32, minutes: 8 },
+  ],
+  'a stream with 7 million unpacked publishes': [
+    measureRecovery,
+    { ...SINGLES, rate: 600, minutes: 200 },
+  ],
   'flushes of 3 000 express streams': [measureFlushes, { streams: 3_000 }],
-  '1 000 delays a second over 1 000 streams': [measureDelays, { rate: 1_000, streams: 1_000, seconds: 80 }],
+  '1 000 delays a second over 1 000 streams': [
+    measureDelays,
+    { rate: 1_000, streams: 1_000, seconds: 80 },
+  ],
   '300 delays a second to one stream': [measureDelays, { rate: 300, seconds: 80 }],
   'an overload of 900 delays a second to one stream': [measureDelays, { rate: 900, seconds: 40 }],
   '900 delays a second in batches of 100': [measureDelays, { rate: 900, seconds: 40, size: 100 }],
@@ -69,7 +93,8 @@ export async function measurePacking(stage, { rate, streams = 1, minutes, packed
   const busy = [];
   for (const at of range(0, streams)) {
     const stream = await new BusyStream(stage, `busy-${at}`).declare((at + 1) / streams);
-    if (packedHours) await stream.seed({ rate: rate / streams, ms: packedHours * HOUR, isPacked: true });
+    if (packedHours)
+      await stream.seed({ rate: rate / streams, ms: packedHours * HOUR, isPacked: true });
     void stream.pour(rate / streams);
     busy.push(stream);
   }

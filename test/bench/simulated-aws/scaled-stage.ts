@@ -78,7 +78,9 @@ function scaledTable(plain, model) {
     async query(request) {
       const { k, limit = INDEX_ITEMS_PER_PAGE } = request;
       const weight = limit === 1 ? 1 : weightOf(k);
-      const page = await table.query(weight > 1 ? { ...request, limit: Math.ceil(limit / weight) } : request);
+      const page = await table.query(
+        weight > 1 ? { ...request, limit: Math.ceil(limit / weight) } : request,
+      );
       const refs = k[0] === 'I' ? page.items.reduce((sum, { r }) => sum + r.L.length, 0) : 0;
       extra.readUnits += (refs * (weight - 1)) / REFS_PER_READ_UNIT;
       if (refs > 0) await compute(refs * weight * CPU_MS.ref);
@@ -91,7 +93,8 @@ function scaledTable(plain, model) {
       const further = keys.reduce((sum, { k }) => sum + weightOf(k) - 1, 0);
       extra.writeUnits += further;
       // A partition takes one write a millisecond.
-      if (further > 0) await Promise.all([sleep(further), compute((callMs * further) / DELETES_PER_CALL)]);
+      if (further > 0)
+        await Promise.all([sleep(further), compute((callMs * further) / DELETES_PER_CALL)]);
     },
   };
 }
