@@ -7,9 +7,9 @@ import type { Components } from '../lib/services/components.ts';
 import {
   AFTER_FAILURE_MS,
   DELAYED_MESSAGES,
+  DUE_WORK,
   type DueWork,
   GROUP_CHECKS,
-  PUSH_WAKE_UPS,
   SCHEDULES,
   type WorkPass,
 } from '../lib/services/scheduled/due-work.ts';
@@ -28,6 +28,9 @@ const LOCAL_LOOPS: DeliveryLoops = {
   releases: [DELAYED_MESSAGES],
   checks: GROUP_CHECKS,
 };
+
+/** These never move to an assistant. */
+const OTHER_LOOPS = DUE_WORK.filter((work) => !Object.values(LOCAL_LOOPS).flat().includes(work));
 
 interface DeliveryDependencies {
   readonly components: Components;
@@ -91,7 +94,7 @@ class DeliveryRun {
       }
     };
     const { schedules, releases, checks } = this.#loops;
-    await Promise.all([schedules, ...releases, checks, PUSH_WAKE_UPS].map(loop));
+    await Promise.all([schedules, ...releases, checks, ...OTHER_LOOPS].map(loop));
     idle.end();
     // At the end of a run, the next one may already have found nothing to wait for.
     await Promise.all([...this.#awaitedReleases].map((work) => this.#pass(work)));

@@ -13,6 +13,7 @@ const RELEASES = {
   '0.4.0': { format: 13, layout: 9 },
   '0.5.0': { format: 14, layout: 10 },
   '0.6.0': { format: 15, layout: 11 },
+  '0.7.0': { format: 15, layout: 11 },
 };
 
 const read = (name) => readFileSync(new URL(`../../${name}`, import.meta.url), 'utf8');

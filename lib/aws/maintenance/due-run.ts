@@ -234,9 +234,7 @@ export class DueRun {
     const isEarly = context.clock.elapsedMs() - this.#beganMs < FOLLOW_MS_MAX;
     const ready = isEarly ? withoutFollowers(open) : open;
     if (ready.length < open.length) this.#listSoon();
-    const due = ready
-      .filter((task) => this.#isNew(task))
-      .sort((a, b) => a.dueMs - b.dueMs);
+    const due = ready.filter((task) => this.#isNew(task)).sort((a, b) => a.dueMs - b.dueMs);
     // A second batch would repeat the first one's search for references beside it.
     const batchSize = this.#lane('expiry').running.size > 0 ? 0 : EXPIRIES_PER_BATCH;
     const batched = due.filter(isExpiry).slice(0, batchSize);
@@ -293,8 +291,12 @@ export class DueRun {
 
 /** Removal and indexing go after the stream's sealing and packing, so that they cover its results. */
 function withoutFollowers(tasks: readonly DueTask[]): readonly DueTask[] {
-  const packing = new Set(tasks.flatMap(({ kind, streamId }) => (kind === 'segments' ? streamId : [])));
-  return tasks.filter(({ kind, streamId }) => !(packing.has(streamId) && (kind === 'removal' || kind === 'keys')));
+  const packing = new Set(
+    tasks.flatMap(({ kind, streamId }) => (kind === 'segments' ? streamId : [])),
+  );
+  return tasks.filter(
+    ({ kind, streamId }) => !(packing.has(streamId) && (kind === 'removal' || kind === 'keys')),
+  );
 }
 
 function isExpiry(task: DueTask): task is DueItem {

@@ -78,7 +78,7 @@ export const GROUP_CHECKS: DueWork = {
   isUrgent: hasTimedCheck,
 };
 
-export const PUSH_WAKE_UPS: DueWork = {
+const PUSH_WAKE_UPS: DueWork = {
   overdueField: 'push_overdue_ms',
   failure: 'push_failed',
   alarm: ({ pushAlarm }) => pushAlarm,
