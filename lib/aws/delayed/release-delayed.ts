@@ -221,7 +221,7 @@ class ShardRun {
     await awaitTracked(this.#context, item);
     const listed = await this.#listDue();
     if (await this.#missesPredecessor(listed)) return;
-    const next = withinOneCommit(withinOnePlan(listed));
+    const next = withinOneCommit(withinOnePlan(listed, BYTES_MAX * this.#context.memoryShare));
     const { targetsMax = Number.POSITIVE_INFINITY } = this.#options;
     if (new Set(next.map(({ message }) => message.target.id)).size > targetsMax) return 'too_wide';
     const due = await this.#records.load(next, listed.slice(next.length));
@@ -310,7 +310,7 @@ class ShardRun {
         break;
       }
     }
-    return withinOnePlan(timers.sort(byId), LISTED_BYTES_MAX).filter(
+    return withinOnePlan(timers.sort(byId), LISTED_BYTES_MAX * this.#context.memoryShare).filter(
       ({ message }) => message.id < end,
     );
   }
