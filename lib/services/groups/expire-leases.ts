@@ -20,6 +20,7 @@ import { hasDeadLetters } from '../dead-letters/forward-dead.ts';
 import { checkQueue } from '../queues/check-queue.ts';
 import { drainDeadLetters } from '../queues/enforce-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
+import { CHECKS_AT_ONCE_MAX, CheckPool } from './check-pool.ts';
 import { ignoreGone, type LoadedGroup, loadGroup, viewWithoutRows } from './load-group.ts';
 import { maintainRows } from './maintain-rows.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
@@ -38,7 +39,6 @@ export interface LeaseReport {
 }
 
 const GROUPS_PER_PAGE = 256;
-const CHECKS_AT_ONCE = 64;
 /** With this many groups in use, finding out whether to keep a function running costs more than running it. */
 const BUSY_GROUPS = 100;
 
@@ -50,10 +50,11 @@ export async function expireLeases(
 ): Promise<LeaseReport> {
   const { groups, clock } = components;
   const tally: Tally = { done: 0, overdueMs: 0 };
-  for (let limit = CHECKS_AT_ONCE; ; limit = GROUPS_PER_PAGE) {
+  const pool = new CheckPool(clock);
+  for (let limit = CHECKS_AT_ONCE_MAX; ; limit = GROUPS_PER_PAGE) {
     const scheduled = await groups.dueLeases(beforeMs, limit);
     const due = scheduled.filter(({ dueMs }) => dueMs <= clock.nowMs());
-    await checkAll(components, due, { tally, signal });
+    await checkAll(components, due, { tally, pool, signal });
     if (due.length === limit && !signal.aborted) continue;
     // A check schedules the next one.
     const [next] = due.length > 0 ? await groups.dueLeases(beforeMs, 1) : scheduled;
@@ -71,7 +72,11 @@ interface Tally {
 async function checkAll(
   components: Components,
   due: readonly DueLease[],
-  { tally, signal }: { readonly tally: Tally; readonly signal: AbortSignal },
+  {
+    tally,
+    pool,
+    signal,
+  }: { readonly tally: Tally; readonly pool: CheckPool; readonly signal: AbortSignal },
 ): Promise<void> {
   // The checks of one group would conflict with each other.
   const byGroup = Map.groupBy(due, ({ groupId }) => groupId).values();
@@ -89,11 +94,9 @@ async function checkAll(
       tally.failed = (tally.failed ?? 0) + 1;
     }
   };
-  const work = async () => {
-    for (const checks of byGroup)
-      for (const one of checks) await check(one).catch((error) => failures.push(error));
-  };
-  await Promise.all(Array.from({ length: Math.min(CHECKS_AT_ONCE, due.length) }, work));
+  await pool.run(byGroup, async (checks) => {
+    for (const one of checks) await check(one).catch((error) => failures.push(error));
+  });
   if (failures.length > 0) throw failures[0];
 }
 
