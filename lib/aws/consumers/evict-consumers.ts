@@ -10,6 +10,7 @@ import { effectiveSettings } from '../../core/log/settings.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { putDue } from '../maintenance/due-work.ts';
+import { longReadMsMax } from '../maintenance/long-read.ts';
 import { transactionToken } from '../publish/mint-ulid.ts';
 import { numberValue } from '../shared/attribute.ts';
 import type { TransactionResult, TransactionStep } from '../shared/table.ts';
@@ -31,8 +32,6 @@ const BATCH_SIZE_MAX = 99;
 const OFFSETS_PER_PAGE = 2_000;
 /** About as many as one run can delete. */
 const VICTIMS_MAX = 20_000;
-/** The read cannot resume, so it gives up in time for the run's other work. */
-const READ_MS_MAX = 35_000;
 const RETRY_MS = 3_600_000;
 const PACED_STREAMS_MAX = 1_000;
 
@@ -111,11 +110,12 @@ async function findVictimsOrPostpone(
 
 /** The first offsets to evict, in order. */
 async function findVictims(
-  { table, clock }: AwsContext,
+  context: AwsContext,
   id: StreamId,
   limit: number,
 ): Promise<readonly Victim[] | 'unfinished'> {
-  const endMs = clock.elapsedMs() + READ_MS_MAX;
+  const { table, clock } = context;
+  const endMs = clock.elapsedMs() + longReadMsMax(context);
   const range = { k: consumerPartition(id), from: CONSUMER_PREFIX, limit: OFFSETS_PER_PAGE };
   let candidates: Victim[] = [];
   let count = 0;

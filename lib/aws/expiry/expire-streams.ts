@@ -81,7 +81,8 @@ export class ExpiryBatch {
 
 function startSurvey(context: AwsContext, ids: ReadonlySet<StreamId>): Survey {
   const slots = new Slots(READS_AT_ONCE);
-  const endMs = context.clock.elapsedMs() + INSPECTION_MS_MAX;
+  const beganMs = context.clock.elapsedMs();
+  const endMs = beganMs + INSPECTION_MS_MAX;
   const skipped = new Set<StreamId>();
   async function inspectOrSkip(id: StreamId): Promise<Candidate | undefined> {
     // The deadline does not stop the stream loader.
@@ -102,6 +103,7 @@ function startSurvey(context: AwsContext, ids: ReadonlySet<StreamId>): Survey {
     findReferences(
       context,
       all.flatMap((one) => (one ? searchedStream(one) : [])),
+      beganMs,
     ),
   );
   return { candidates, references, skipped };

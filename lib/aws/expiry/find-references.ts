@@ -12,6 +12,7 @@ import { ALL_BULKS, pointedBulk } from '../delayed/bulk-item.ts';
 import { BEYOND_IDS, FIRST_ID } from '../delayed/list-delayed.ts';
 import { decodeTarget } from '../delayed/timer-item.ts';
 import { decodeBinding, decodeExchange, listedName } from '../exchanges/exchange-item.ts';
+import { longReadMsMax } from '../maintenance/long-read.ts';
 import { allEnded, Slots } from '../shared/slots.ts';
 import type { Item, QueryRequest } from '../shared/table.ts';
 import {
@@ -27,8 +28,6 @@ import { awaitTracked } from '../shared/transaction-visibility.ts';
 const EXCHANGES_AT_ONCE = 16;
 const EXCHANGES_PER_PAGE = 100;
 const ITEMS_PER_PAGE = 1_000;
-/** For the searches of a batch together. */
-const SEARCH_MS_MAX = 25_000;
 /** For each search, so that a long one does not fail the streams that need only another. */
 const SEARCH_MS_MIN = 5_000;
 /** After a search has given up, its streams wait for up to this long, and the process allows only the minimum time. */
@@ -58,16 +57,22 @@ interface Search {
   isCut: boolean;
 }
 
+/** The time limit counts from `beganMs`, the start of the batch on the elapsed clock. */
 export async function findReferences(
   context: AwsContext,
   streams: readonly SearchedStream[],
+  beganMs: number,
 ): Promise<ReadonlyMap<string, Reference>> {
   const { clock, telemetry } = context;
   const found = new Map<string, Reference>();
-  const beganMs = clock.elapsedMs();
   const isBrief =
     beganMs - (gaveUpMs.get(context.streams) ?? Number.NEGATIVE_INFINITY) < SEARCH_RETRY_MS;
-  const sharedEndMs = isBrief ? beganMs : beganMs + SEARCH_MS_MAX;
+  const sharedEndMs = isBrief ? beganMs : beganMs + longReadMsMax(context);
+  /** After a slow listing, the run's deadline comes just before the limit, and would do so in every run. */
+  function noteInterruption(): void {
+    const isNearLimit = clock.elapsedMs() >= sharedEndMs - SEARCH_MS_MIN;
+    if (context.signal?.aborted && isNearLimit && !isBrief) gaveUpMs.set(context.streams, beganMs);
+  }
   async function run(
     kind: ExpiryObstacle['kind'],
     perform: (search: Search) => Promise<void>,
@@ -77,7 +82,7 @@ export async function findReferences(
     const left = new Set<string>(ids);
     const endMs = Math.max(sharedEndMs, clock.elapsedMs() + SEARCH_MS_MIN);
     const search: Search = { context, left, endMs, isCut: false };
-    if (left.size > 0) await perform(search);
+    if (left.size > 0) await perform(search).finally(noteInterruption);
     for (const id of ids) if (!left.has(id)) found.set(id, { kind });
     if (!search.isCut || left.size === 0) return;
     for (const id of left) found.set(id, 'unknown');

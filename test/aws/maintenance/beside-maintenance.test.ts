@@ -58,7 +58,7 @@ test('POL6: a rollout beside busy maintenance stops within a page at the deadlin
   };
   await changePolicies(setUp, () => [policy], 0);
   const saveSettings = async (...given) => {
-    await runs.sleep(13_000);
+    await runs.sleep(15_000);
     return await setUp.catalog.saveSettings(...given);
   };
   const slow = { ...setUp, catalog: { ...setUp.catalog, saveSettings } };

@@ -27,7 +27,7 @@ async function withOffsetsAtLimit() {
 
 test('C6: offsets that no run can read are all kept, and are read again only in the next hour', async () => {
   const runs = await withOffsetsAtLimit();
-  const store = runs.readingFor(MINUTE_MS);
+  const store = runs.readingFor(75_000);
   await runs.add('a');
   await runs.maintain(store);
   expect(runs.seen.errors).toEqual([expect.stringContaining('consumer_limit is not enforced')]);
@@ -60,4 +60,15 @@ test('C6: retention does not wait for the eviction that a lower limit causes', a
   expect(taskKinds()).toEqual(['o']);
   await runs.maintain();
   expect(runs.count()).toBe(COUNT - 1);
+});
+
+test.each([
+  ['45 s in a function', 45_000, {}],
+  ['two minutes on a server', 2 * MINUTE_MS, { maintainEveryMs: MINUTE_MS }],
+])('C6: the read of the offsets may take %s', async (_, ms, options) => {
+  const runs = await withOffsetsAtLimit();
+  await runs.add('a');
+  const { store } = runs.openSlow({ partitions: /^O/, itemMs: ms / COUNT }, options);
+  await runs.run(store.maintenance.run(new AbortController().signal));
+  expect(runs.count()).toBe(COUNT);
 });

@@ -43,6 +43,19 @@ async function fillBindings({ setUp, table }: SlowRuns): Promise<void> {
   }
 }
 
+async function withDueStreams(): Promise<SlowRuns> {
+  const runs = createSlowRuns();
+  await runs.create(LIVE.name, LIVE.id);
+  await runs.create('plain', idOf(1), EXPIRING);
+  // After a change of settings, a stream's counts prove nothing.
+  await runs.create('changed', idOf(32));
+  await runs.setUp.catalog.saveSettings(idOf(32), { settings: EXPIRING, expected: 1 });
+  await runs.run(runs.sleep(10_000));
+  await runs.open().store.maintenance.run(new AbortController().signal);
+  await countDown(runs);
+  return runs;
+}
+
 test('T21: streams expire although no run can inspect all that are due', async () => {
   const runs = createSlowRuns();
   for (const at of range(1, 201)) await runs.create(`s${at}`, idOf(at), EXPIRING);
@@ -64,15 +77,7 @@ test.each([
 ])(
   'T22: a search of too many %s keeps only the streams that need it, until it fits',
   async (_, partitions, fill) => {
-    const runs = createSlowRuns();
-    await runs.create(LIVE.name, LIVE.id);
-    await runs.create('plain', idOf(1), EXPIRING);
-    // After a change of settings, a stream's counts prove nothing.
-    await runs.create('changed', idOf(32));
-    await runs.setUp.catalog.saveSettings(idOf(32), { settings: EXPIRING, expected: 1 });
-    await runs.run(runs.sleep(10_000));
-    await runs.open().store.maintenance.run(new AbortController().signal);
-    await countDown(runs);
+    const runs = await withDueStreams();
     await fill(runs);
     const { store } = runs.openSlow({ partitions, itemMs: 10 });
 
@@ -117,4 +122,27 @@ test('T22: a stream with many unfinished groups does not hold up the expiry of o
 
   await runs.maintain(runs.openSlow({ partitions: /^U/, itemMs: 5_000, itemsMax: 1 }).store);
   expect(runs.keysOf('Rs')).toEqual(['read']);
+});
+
+test.each([
+  ['45 s in a function', 45_000, {}],
+  ['two minutes on a server', 2 * MINUTE_MS, { maintainEveryMs: MINUTE_MS }],
+])('T22: a search may take %s', async (_, ms, options) => {
+  const runs = await withDueStreams();
+  await fillDelayed(runs, 'M0', 1);
+  const { store } = runs.openSlow({ partitions: /^M0$/, itemMs: ms / 8_000 }, options);
+  await runs.run(store.maintenance.run(new AbortController().signal));
+  expect(runs.keysOf('Rs')).toEqual(['live']);
+});
+
+test('T22: a long search that the deadline interrupts gives up in the next run', async () => {
+  const runs = await withDueStreams();
+  await fillDelayed(runs, 'M0', 1);
+  const { store } = runs.openSlow({ partitions: /^M0$/, itemMs: 8 });
+  for (const _ of range(0, 2)) {
+    const stop = new AbortController();
+    runs.clock.alarm(47_000, () => stop.abort());
+    await runs.run(store.maintenance.run(stop.signal));
+  }
+  expect(runs.keysOf('Rs')).toEqual(['changed', 'live']);
 });

@@ -37,7 +37,7 @@ test.each([`I${ID}`, `K${ID}.0`])(
   async (partition) => {
     const runs = await withDeletedStream();
     await runs.put(`C${ID}`, 'k');
-    for (const at of range(0, 5_000)) await runs.put(partition, idOf(at));
+    for (const at of range(0, 6_000)) await runs.put(partition, idOf(at));
     const sweepWith = (deleteMany) =>
       runs.maintain(runs.open({ table: { ...runs.table, deleteMany } }).store);
     for (const _ of range(0, 3)) {

@@ -4,7 +4,7 @@ import type { Item, Table } from '../../../lib/aws/shared/table.ts';
 import type { WorkReport } from '../../../lib/ports/maintenance.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 
-export const RUN_MS = 50_000;
+export const RUN_MS = 59_000;
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;
 
@@ -22,7 +22,7 @@ export function createSlowRuns() {
   /** A new instance. `stores` replace its table or its bucket. */
   const open = (stores = {}) => fleet.open({ table, objects, telemetry, ...stores });
 
-  function openSlow({ partitions, itemMs = 0, itemsMax = 1e9 }: SlowPages) {
+  function openSlow({ partitions, itemMs = 0, itemsMax = 1e9 }: SlowPages, options = {}) {
     const query: Table['query'] = async (request) => {
       if (!partitions.test(request.k)) return await table.query(request);
       const page = await table.query({
@@ -33,7 +33,7 @@ export function createSlowRuns() {
       await sleep(page.items.length * itemMs);
       return page;
     };
-    return open({ table: { ...table, query } });
+    return open({ ...options, table: { ...table, query } });
   }
 
   /** One scheduled run, and the rest of its minute. */
