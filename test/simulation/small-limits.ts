@@ -59,6 +59,7 @@ export const SMALL_LIMITS: readonly Patch[] = [
   limit('aws/collection/scan-index.ts', 'SPANS_MAX', ['256', '3']),
   limit('aws/collection/collection-pass.ts', 'POSITION_MESSAGES_MIN', ['1_000', '8']),
   limit('aws/collection/collection-pass.ts', 'FULL_PASS_EVERY_MS', ['7 * 86_400_000', '5_000']),
+  limit('aws/collection/list-objects.ts', 'LONG_PASS_LAG_MS', ['10 * 60_000', '0']),
   limit('aws/collection/list-objects.ts', 'FULL_PAGES_PER_PASS', ['1_000', '1']),
   limit('aws/read/find-source.ts', 'SEGMENTS_AHEAD', ['50', '2']),
   limit('aws/segments/segment-cache.ts', 'SEGMENTS_MAX', ['1_000', '3']),

@@ -20,6 +20,8 @@ import { unneededPieces } from './unneeded-pieces.ts';
 
 /** The listing position stays this far behind, so that it rarely passes an upload that is still in flight. */
 export const POSITION_LAG_MS = 6 * 3_600_000;
+/** On a stream with long passes, six hours can hold millions of delete markers. */
+const LONG_PASS_LAG_MS = 10 * 60_000;
 /** A full listing can take days. It gets a few minutes of each pass, so that it does not block the regular ones. */
 const FULL_PAGES_PER_PASS = 1_000;
 
@@ -59,8 +61,9 @@ async function checkChunks(step: CollectionStep, { page, isFull }: Listing): Pro
 
 function chunksStart(step: CollectionStep): string | undefined {
   if (step.position === undefined) return undefined;
+  const lagMs = step.state.longPassMs === undefined ? POSITION_LAG_MS : LONG_PASS_LAG_MS;
   // The position itself stays before the chunks of a segment that cannot be packed.
-  const settledMs = (skippedHistory(step)?.oldestMs ?? 0) - POSITION_LAG_MS;
+  const settledMs = (skippedHistory(step)?.oldestMs ?? 0) - lagMs;
   const ulid = horizonAt(Math.max(step.position.positionMs, settledMs));
   return chunkObjectName({ streamId: step.tail.streamId, ulid });
 }

@@ -4,6 +4,7 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
+import { lambdaFlags } from '../../bench/functions/instance.ts';
 
 const SCRIPT = fileURLToPath(new URL('measure-memory.ts', import.meta.url));
 
@@ -12,7 +13,8 @@ test.each([
   { job: 'repair', mib: 512, expected: { reports: ['undeleted 3000000'] } },
   { job: 'collect', mib: 384, expected: { chunks: 32 * 96_000 } },
 ])('$job stays within $mib MiB', { timeout: 900_000 }, async ({ job, mib, expected }) => {
-  const { stdout } = await promisify(execFile)(process.execPath, [SCRIPT, job]);
+  const flags = job === 'collect' ? lambdaFlags(512) : [];
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, SCRIPT, job]);
   const { result, peakMib } = JSON.parse(stdout);
 
   expect(result).toEqual(expected);
