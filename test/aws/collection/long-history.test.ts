@@ -7,7 +7,7 @@ import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-ite
 import { bytesOf, bytesValue, textValue } from '../../../lib/aws/shared/attribute.ts';
 import { controlKey } from '../../../lib/aws/shared/table-key.ts';
 import { type HistoryShape, ITEM_REFS, MESSAGE_BYTES } from './generated-stream.ts';
-import { HistoryRig, HOUR_MS, type TaskStep } from './history-rig.ts';
+import { HistoryRig, HOUR_MS, removalStep, type TaskStep } from './history-rig.ts';
 
 const WEEK_MS = 168 * HOUR_MS;
 /** Its index takes more than one run to read. */
@@ -90,6 +90,49 @@ test.each([
   await rig.finish(stream);
 
   expect([stream.chunks.count(), stream.chunks.count(stream.sealedEnd)]).toEqual([1_600, 1_600]);
+});
+
+test('T11: a task that only finishes an old pass schedules another for later changes', async () => {
+  const { rig, stream } = await open(PACKED);
+  expect(await rig.run(stream, 4_000)).toBe(false);
+  await rig.trim(stream, stream.sealedEnd);
+  rig.nowMs += 24 * HOUR_MS;
+
+  await rig.finish(stream);
+
+  expect(await findDue(rig.table, rig.nowMs + 2 * HOUR_MS)).toMatchObject([{ kind: 'removal' }]);
+});
+
+test('if late commits spread over more refs than a step may read, their chunks are kept', async () => {
+  const { rig, stream } = await open({ ...LONG, unpacked: 192_000 });
+  for (let late = 0; late < 48; late++) {
+    const offset = stream.sealedEnd + 4_000 * late + 3_000;
+    stream.lateCommits.set(offset, 2_000 + late);
+  }
+
+  await rig.finish(stream, { runMs: 5_000 });
+
+  expect([stream.chunks.count(0, 2_000), stream.chunks.count(2_000, 2_048)]).toEqual([0, 48]);
+});
+
+test('segments that are packed between two pages of the scan are no gap', async () => {
+  const { rig, stream } = await open(PACKED);
+  stream.segments.present.fill(0, 1);
+  const step: TaskStep = (context, loaded) => {
+    const query: typeof context.table.query = (request) => {
+      if (request.k.startsWith('I') && Number(request.from) > 3 * PACKED.inSegment) {
+        stream.segments.present.fill(1);
+        stream.index.present.fill(0, 0, stream.sealedEnd / ITEM_REFS);
+      }
+      return context.table.query(request);
+    };
+    return removalStep({ ...context, table: { ...context.table, query } }, loaded);
+  };
+
+  await rig.finish(stream, { step });
+
+  expect(stream.segments.count()).toBe(PACKED.packed);
+  expect(rig.told).toEqual([]);
 });
 
 test('spare tasks after a long pass list nothing, and become one task', async () => {

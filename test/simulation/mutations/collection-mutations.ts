@@ -76,20 +76,6 @@ export const COLLECTION_MUTATIONS: readonly Mutation[] = [
     patches: [{ file: CHUNKS, find: 'unread.length > 0', replace: 'false' }],
   },
   {
-    name: 'window-before-index',
-    what: 'checks coverage with segments that it read before the index',
-    scenario: 'collecting',
-    seedsMax: 1_000,
-    patches: [{ file: SCAN, find: 'step.segments.clear();', replace: '' }],
-  },
-  {
-    name: 'outdated-pass-final',
-    what: 'schedules no collection after it has finished an old pass',
-    scenario: 'collecting',
-    seedsMax: 1_000,
-    patches: [{ file: PASS, find: 'isOutdated ||', replace: '' }],
-  },
-  {
     name: 'progress-survives-restore',
     what: 'uses progress that was saved before a restore',
     scenario: 'collecting',

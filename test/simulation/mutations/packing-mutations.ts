@@ -103,7 +103,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   {
     name: 'collect-without-fence',
     what: 'collects pieces that a packer may still record',
-    scenario: 'packing',
+    scenario: 'race-collecting',
     seedsMax: 1_000,
     patches: [
       { file: COLLECT, find: '  await advanceFence(table, streamId, horizon);', replace: '' },
@@ -112,14 +112,14 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   {
     name: 'collect-pieces-before-horizon',
     what: 'reads the referenced pieces before advancing the horizon and the fence',
-    scenario: 'packing',
+    scenario: 'race-collecting',
     seedsMax: 1_000,
     patches: readSegmentsBefore('await advanceHorizon(table, stream, horizon);'),
   },
   {
     name: 'collect-pieces-before-fence',
     what: 'reads the referenced pieces after advancing the horizon but before the fence',
-    scenario: 'packing',
+    scenario: 'race-collecting',
     seedsMax: 1_000,
     patches: readSegmentsBefore('await advanceFence(table, streamId, horizon);'),
   },

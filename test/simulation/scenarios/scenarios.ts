@@ -20,6 +20,7 @@ import {
   setToken,
   trim,
 } from './change-streams.ts';
+import { COLLECTION_RACES } from './collection-races.ts';
 import { COLLECTION_SCENARIO } from './collection-scenario.ts';
 import { acknowledge, changeConsumerLimit } from './consume.ts';
 import { CONSUMER_SCENARIOS } from './consumer-scenarios.ts';
@@ -202,6 +203,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   ...SEGMENT_SCENARIOS,
   COLLECTION_SCENARIO,
+  COLLECTION_RACES,
   REPLAY_SCENARIO,
   ...DRAFT_SCENARIOS,
   ...KEY_INDEX_SCENARIOS,
