@@ -53,8 +53,8 @@ export const KEEPING_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: PACK,
-        find: 'if (isBudgetSpent) return { packedTo, againMs: context.clock.nowMs() };',
-        replace: 'if (isBudgetSpent) return { packedTo };',
+        find: 'return { packedTo, sinceMs, againMs: context.clock.nowMs() };',
+        replace: 'return { packedTo };',
       },
     ],
   },
