@@ -78,6 +78,9 @@ async function pack(store: CountedStore): Promise<CountedStore> {
   return store;
 }
 
+/** A stream with neither drafts nor key indexes saves the reads of their lists. */
+const PLAIN_REMOVAL = { ...removalPass, readUnits: removalPass.readUnits - 2 };
+
 describe('a segment', () => {
   test.each([1, 16, 32, 100])('of %i publishes is packed by one PUT', async (publishes) => {
     const store = await openSegments({ publishes });
@@ -104,7 +107,7 @@ describe('a segment', () => {
     expect(await store.costOf(() => run(store))).toEqual(
       sumUnits([
         MAINTENANCE_PASSES,
-        [removalPass, 1],
+        [PLAIN_REMOVAL, 1],
         [removeIndexItem, Math.ceil(publishes / 16)],
       ]),
     );
@@ -116,7 +119,7 @@ describe('a segment', () => {
     await store.clock.advance(2 * HOUR_MS);
 
     expect(await store.costOf(() => run(store))).toEqual(
-      sumUnits([MAINTENANCE_PASSES, [removalPass, 1], [removeIndexItem, 1], [auditSample, 1]]),
+      sumUnits([MAINTENANCE_PASSES, [PLAIN_REMOVAL, 1], [removeIndexItem, 1], [auditSample, 1]]),
     );
   });
 
