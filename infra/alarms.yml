@@ -51,13 +51,13 @@ Resources:
           MetricName: Faults
           MetricValue: '1'
 
-  # The caller logs an error if assist crashes or times out, and includes its totals and lateness in its own summary.
+  # The caller logs an error if a whole job fails, crashes or times out. Its summary has the job's totals and lateness.
   FaultsAssist:
     Type: AWS::Logs::MetricFilter
     DependsOn: AssistLogGroup
     Properties:
       LogGroupName: /aws/lambda/varve-${sls:stage}-assist
-      FilterPattern: '{ $.level = "error" }'
+      FilterPattern: '{ $.level = "error" && $.event != "run_failed" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
           MetricName: Faults

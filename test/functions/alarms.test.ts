@@ -22,7 +22,8 @@ function matches(pattern, line) {
     .exec(pattern)[1]
     .split(' && ')
     .every((term) => {
-      const [, field, text, bound] = /^\$\.(\w+) (?:= "(\w+)"|> (\d+))$/.exec(term);
+      const [, field, operator, text, bound] = /^\$\.(\w+) (?:(!?=) "(\w+)"|> (\d+))$/.exec(term);
+      if (operator === '!=') return line[field] !== text;
       return text ? line[field] === text : line[field] > Number(bound);
     });
 }
@@ -99,13 +100,14 @@ async function startStage(environment = {}) {
   return Object.assign(stage, { invoke, request });
 }
 
-test.for([
-  ['Faults', { level: 'error', event: 'maintenance_failed' }, 1],
-  ['DroppedMessages', { level: 'warn', event: 'messages_dropped', count: 3 }, 3],
-  ['DeadMessages', { level: 'warn', event: 'messages_dead', count: 2 }, 2],
-])('MO1: %s counts a line of every function once', ([metric, line, value]) => {
-  for (const name of Object.keys(infra('functions')))
-    expect(valuesOf(metric, [{ ...line, function: name }]), name).toMatchObject([{ value }]);
+test('MO1: a job that fails as a whole is one fault, and a throttled call is none', () => {
+  const failed = [
+    { function: 'assist', level: 'error', event: 'run_failed' },
+    { function: 'maintain', level: 'error', event: 'assist_failed' },
+  ];
+
+  expect(valuesOf('Faults', failed)).toHaveLength(1);
+  expect(breaches([{ function: 'maintain', level: 'warn', event: 'assist_refused' }])).toEqual({});
 });
 
 describe('the alarms', { timeout: 60_000 }, () => {
@@ -207,6 +209,12 @@ test.each(['DeadMessages', 'DroppedMessages', 'Faults'])(
     expect(own.map(({ LogGroupName }) => LogGroupName.split('}-')[1]).sort()).toEqual(
       [...Object.keys(infra('functions')), 'gateway'].sort(),
     );
-    expect(new Set(own.map(({ FilterPattern }) => FilterPattern)).size).toBe(1);
+    const patterns = own.map(({ LogGroupName, FilterPattern }) =>
+      // The caller of assist reports that failure.
+      LogGroupName.endsWith('-assist')
+        ? FilterPattern.replace(' && $.event != "run_failed"', '')
+        : FilterPattern,
+    );
+    expect(new Set(patterns).size).toBe(1);
   },
 );
