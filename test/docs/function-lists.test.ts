@@ -25,9 +25,18 @@ const listIn = (path, pattern, word = /(?<=[`'])\w+(?=[`'])/g) =>
 test.for([
   ['docs/stage.md', /^A deployment is .*/m],
   ['docs/reference/stage-checks.md', /^\| function \|.*|(?<=the optional )`\w+` function/gm],
-  ['lib/http/push/allowed-targets.ts', /(?<=OWN_FUNCTION = .*\(\?:).*/, /\w+/g],
-])('%s names every function of the template', ([path, pattern, word]) => {
-  expect(listIn(path, pattern, word)).toEqual(new Set(NAMES));
+])('%s names every function of the template', ([path, pattern]) => {
+  expect(listIn(path, pattern)).toEqual(new Set(NAMES));
+});
+
+test('PU3: push refuses the name of every function but assist, which a released target may have', () => {
+  const refused = listIn(
+    'lib/http/push/allowed-targets.ts',
+    /(?<=OWN_FUNCTION = .*\(\?:).*/,
+    /\w+/g,
+  );
+
+  expect(refused).toEqual(new Set(NAMES.filter((name) => name !== 'assist')));
 });
 
 test('the build has the bundle of every function', () => {

@@ -8,8 +8,11 @@ const FUNCTION_PATTERN =
   /^arn:(aws[a-z-]*):lambda:([a-z0-9*-]+):([0-9]{12}|\*):function:([\w*$:-]+)$/;
 const FUNCTION_NAME =
   /^(?:arn:aws[a-z-]*:lambda:([a-z0-9-]+):([0-9]{12}):function:)?([\w-]{1,64})(:[\w$-]{1,128})?$/;
-/** Matches every stage, because a function that invokes another stage's runner can also form a loop. */
-const OWN_FUNCTION = /^varve-.+-(?:api|assist|deliver|gateway|maintain|push|scoped)$/;
+/**
+ * Matches every stage, because a function that invokes another stage's runner can also form a loop. `assist` rejects a
+ * push event, and a user's target may already have such a name.
+ */
+const OWN_FUNCTION = /^varve-.+-(?:api|deliver|gateway|maintain|push|scoped)$/;
 
 const FORMS = {
   functions: {
