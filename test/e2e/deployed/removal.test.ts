@@ -37,7 +37,7 @@ test('removing the stage deletes all its resources', async () => {
     functions: expect.arrayContaining(FUNCTIONS.map((name) => `${STACK}-${name}`)),
     buckets: expect.arrayContaining([bucket]),
     tables: [table],
-    roles: { length: 4 },
+    roles: { length: 5 },
   });
 
   await removeStage(endpoint);
