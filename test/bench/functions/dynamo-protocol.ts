@@ -74,14 +74,20 @@ export function withBinary(name: string, value: unknown): unknown {
   return name === 'B' && typeof value === 'string' ? decode(value) : value;
 }
 
-/** Reads the holder, because a buffer's `toJSON` runs before a replacer. */
-function withBase64(this: Record<string, unknown>, name: string, value: unknown): unknown {
-  const original = this[name];
-  return original instanceof Uint8Array ? Buffer.from(original).toString('base64') : value;
+/** A replacer for `JSON.stringify` is too slow for many full pages at once. */
+function withBase64(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (value instanceof Uint8Array) return Buffer.from(value).toString('base64');
+  if (Array.isArray(value)) return value.map(withBase64);
+  const encoded: Record<string, unknown> = {};
+  for (const name of Object.keys(value)) encoded[name] = withBase64(value[name]);
+  return encoded;
 }
 
-export function createDynamoProtocol(): (operation: string, json: string) => Promise<Reply> {
-  const tables = new Map<string, MemoryTable>();
+/** Creates a table on its first use. */
+export function createDynamoProtocol(
+  tables: Map<string, MemoryTable>,
+): (operation: string, json: string) => Promise<Reply> {
   return async (operation, json) => {
     const input = JSON.parse(json, withBinary);
     const TableName =
@@ -96,7 +102,7 @@ export function createDynamoProtocol(): (operation: string, json: string) => Pro
     return {
       status: '__type' in output ? 400 : 200,
       headers: { 'content-type': 'application/x-amz-json-1.0' },
-      body: JSON.stringify({ ...output, ConsumedCapacity }, withBase64),
+      body: JSON.stringify(withBase64({ ...output, ConsumedCapacity })),
     };
   };
 }

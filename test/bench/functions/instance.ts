@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { connect } from '../../../lib/client/connect.ts';
+import { memoryOf } from '../memory.ts';
 import type { Call, StandIns } from './stand-ins.ts';
 
 const SESSION_TOKEN = 't'.repeat(1_000);
@@ -107,6 +108,10 @@ export class Instance {
     return (await this.#send(undefined)) - this.#usedMs;
   }
 
+  async peakMib(): Promise<number> {
+    return (await memoryOf(this.#child.pid)).peakMib;
+  }
+
   async loseConnections(): Promise<void> {
     this.#standIns.dropConnections();
     // The instance needs two turns to see them close.
@@ -169,11 +174,15 @@ export class Instance {
   async #start({ file, table, memoryMb = 1_024, environment }: InstanceOptions): Promise<void> {
     await once(this.#runtimeApi.listen(0, '127.0.0.1'), 'listening');
     const { port } = this.#runtimeApi.address();
-    this.#child = fork(new URL('runtime.mjs', import.meta.url), [file, port], {
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      execArgv: lambdaFlags(memoryMb),
-      env: { ...environmentOf(this.#standIns, table, memoryMb), ...environment },
-    });
+    this.#child = fork(
+      new URL('runtime.mjs', import.meta.url),
+      [file, port, this.#standIns.aheadMs],
+      {
+        stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+        execArgv: lambdaFlags(memoryMb),
+        env: { ...environmentOf(this.#standIns, table, memoryMb), ...environment },
+      },
+    );
     this.#child.on('message', (reply) => this.#waiting.get(reply.id)?.resolve(reply));
     this.#child.on('exit', (code) => {
       this.#runtimeApi.close().closeAllConnections();

@@ -7,8 +7,13 @@
 // An import of node:http would load `fetch`, and hide that cost from the bundle.
 const { Agent, request } = process.getBuiltinModule('node:http');
 const { pathToFileURL } = process.getBuiltinModule('node:url');
-const [file, port] = process.argv.slice(2);
+const [file, port, aheadMs] = process.argv.slice(2);
 const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+
+if (Number(aheadMs) !== 0) {
+  const { now } = Date;
+  Date.now = () => now() + Number(aheadMs);
+}
 
 function cpuMs() {
   const { user, system } = process.cpuUsage();

@@ -8,7 +8,9 @@ import { createServer, type Server } from 'node:https';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { MemoryTable } from '../../simulation/memory-table.ts';
 import { createDynamoProtocol } from './dynamo-protocol.ts';
+import { S3Protocol } from './s3-protocol.ts';
 
 type Service = 's3' | 'dynamodb' | 'lambda' | 'ssm' | 'url';
 
@@ -54,8 +56,11 @@ export class StandIns {
   s3DelayMs = 1;
   /** Sees each call first, and can reply to it. */
   intercept: ((call: Call) => Promise<Reply | undefined> | Reply | undefined) | undefined;
-  readonly #dynamodb = createDynamoProtocol();
-  readonly #objects = new Map<string, Buffer>();
+  /** How far the clocks of the services and of new instances are ahead of this process's. */
+  aheadMs = 0;
+  readonly tables = new Map<string, MemoryTable>();
+  readonly s3 = new S3Protocol();
+  readonly #dynamodb = createDynamoProtocol(this.tables);
   readonly #servers: Server[] = [];
 
   static async start(folder: string): Promise<StandIns> {
@@ -102,29 +107,19 @@ export class StandIns {
     call.reply = (await this.intercept?.(call)) ?? (await this.#apply(call));
     await sleep(service === 's3' ? this.s3DelayMs : 1);
     const { status = 200, headers, body = '' } = call.reply;
-    const usual = { 'x-amzn-requestid': 'R'.repeat(52), 'content-length': Buffer.byteLength(body) };
+    const usual = {
+      date: new Date(Date.now() + this.aheadMs).toUTCString(),
+      'x-amzn-requestid': 'R'.repeat(52),
+      'content-length': Buffer.byteLength(body),
+    };
     response.writeHead(status, { ...headers, ...usual }).end(body);
   }
 
   async #apply(call: Call): Promise<Reply> {
     const { service, operation, body } = call;
     if (service === 'dynamodb') return await this.#dynamodb(operation, String(body));
-    if (service === 's3') return this.#applyToBucket(call);
+    if (service === 's3') return this.s3.apply(call);
     if (service === 'ssm') return { body: '{"Parameter":{"Value":"write:*/*"}}' };
     return operation === 'Event' ? { status: 202 } : { body: '{"batchItemFailures":[]}' };
-  }
-
-  #applyToBucket({ request: { method, url = '', headers: sent }, body }: Call): Reply {
-    const [name] = url.split('?');
-    const headers = { etag: `"${'e'.repeat(32)}"`, 'x-amz-version-id': 'v'.repeat(32) };
-    if (method === 'PUT') {
-      this.#objects.set(name, body);
-      return { headers };
-    }
-    const stored = this.#objects.get(name);
-    if (stored === undefined) return { status: 404, body: '<Error><Code>NoSuchKey</Code></Error>' };
-    const [, start, last] = /(\d+)-(\d+)/.exec(sent.range ?? '') ?? [];
-    if (start === undefined) return { headers, body: stored };
-    return { status: 206, headers, body: stored.subarray(Number(start), Number(last) + 1) };
   }
 }

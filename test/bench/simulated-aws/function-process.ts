@@ -15,7 +15,7 @@ export const MEMORY_MB = {
   scan: 1_024,
 };
 /** Keeps the requests and the pieces in memory as long as S3 would. */
-const DELAY_MS = { GET: 30, PUT: 400 };
+export const DELAY_MS = { GET: 30, PUT: 400 };
 
 export interface Task {
   readonly work: keyof typeof MEMORY_MB;

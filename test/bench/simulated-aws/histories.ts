@@ -27,8 +27,13 @@ export const FILTERS = {
 };
 
 /** `noise` is the share of each body that does not compress. */
-export function createHistory({ seed, bytes = 256, noise = 0.3, streams = ['s'] }) {
-  const fleet = createFleet(seed);
+export function createHistory({
+  seed,
+  fleet = createFleet(seed),
+  bytes = 256,
+  noise = 0.3,
+  streams = ['s'],
+}) {
   const { table, objects } = fleet;
   const random = seededRandom(seed);
   const below = (end: number) => Math.floor(random() * end);

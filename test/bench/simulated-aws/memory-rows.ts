@@ -3,16 +3,15 @@
  * or above three quarters of 512 MB.
  */
 import { putDue } from '../../../lib/aws/maintenance/due-work.ts';
+import { BACKLOG_MEMORY_ROWS } from '../functions/backlog-memory-rows.ts';
 import { createFleet } from './fleet.ts';
 import { MEMORY_MB, runFunction, type Task } from './function-process.ts';
 import { createHistory } from './histories.ts';
 import { filterFor, SHAPES, STREAMS } from './replay-cpu-rows.ts';
 import { modelPacking } from './replay-rows.ts';
-import { writeHistory } from './written-history.ts';
+import { INDEXED_SHAPE, writeHistory } from './written-history.ts';
 
 const SMALL_MB = 512;
-/** Eight steps of the indexer, whose last merge has the full size. */
-const INDEXED = { count: 4_000_000, pieceMessages: 62_500, segmentMessages: 250_000 };
 
 async function peaksOf(fleet, name: string, task: Task): Promise<Record<string, number>> {
   const usual = await runFunction(fleet, task);
@@ -41,9 +40,8 @@ async function measureReplay({ seed, bytes, count, autoExpress = true }) {
 async function measureIndexes({ seed }) {
   const fleet = createFleet(seed);
   const streams = STREAMS.slice(0, 3);
-  const shape = { ...INDEXED, bytes: 256, noise: 0.05, blockBytes: 128 * 1024, hasAllKeys: true };
   for (const stream of streams) {
-    await fleet.run(writeHistory(fleet, shape, stream));
+    await fleet.run(writeHistory(fleet, INDEXED_SHAPE, stream));
     const { streamId } = await fleet.setUp.log.tail(stream);
     const context = { ...fleet.setUp, table: fleet.table };
     await putDue(context, { kind: 'keys', streamId, dueMs: fleet.clock.nowMs() });
@@ -59,4 +57,5 @@ export const MEMORY_ROWS = {
     ]),
   ),
   'function memory: key indexes of three streams': measureIndexes,
+  ...BACKLOG_MEMORY_ROWS,
 };

@@ -35,6 +35,17 @@ export interface HistoryShape {
 /** The shape that 0.5.0 gives single events. */
 export const OLD_PIECES = { pieceMessages: 4_096, blockBytes: MIB };
 
+/** Eight steps of the indexer, whose last merge has the full size. */
+export const INDEXED_SHAPE: HistoryShape = {
+  count: 4_000_000,
+  pieceMessages: 62_500,
+  segmentMessages: 250_000,
+  bytes: 256,
+  noise: 0.05,
+  blockBytes: 128 * 1024,
+  hasAllKeys: true,
+};
+
 /** Creates the stream with `count` packed events, and one more in its active segment. */
 export async function writeHistory(fleet, shape: HistoryShape, stream = 's'): Promise<void> {
   const { table, setUp, clock } = fleet;

@@ -1,0 +1,123 @@
+/**
+ * The peak memory of the built `maintain`, `deliver` and `assist`, with the real SDK and TLS. One instance gets a whole
+ * backlog, as when Lambda refuses further ones. A row fails above three quarters of a function's memory.
+ */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { numberValue, textValue } from '../../../lib/aws/shared/attribute.ts';
+import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
+import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
+import { buildFunctions } from '../../../scripts/build-functions.ts';
+import { createMemoryTable } from '../../simulation/memory-table.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { DELAY_MS } from '../simulated-aws/function-process.ts';
+import { type Backlog, type Burst, deliveryBacklog, maintenanceBacklog } from './backlogs.ts';
+import { Instance } from './instance.ts';
+import { StandIns } from './stand-ins.ts';
+
+const SMALL_MB = 512;
+const SHARE_MAX = 3 / 4;
+const TABLE = 'backlog';
+const RUNS_MAX = 5;
+const JOB_MS = 55_000;
+
+/** The fleet model has no such item, without which a function writes no drafts or key indexes. */
+const LAYOUT_ITEM = {
+  k: textValue(LAYOUT_KEY.k),
+  s: textValue(LAYOUT_KEY.s),
+  v: numberValue(LAYOUT_VERSION),
+};
+
+const BURSTS: Readonly<Record<string, Burst>> = {
+  '20,000 single delays to 1,000 streams': {
+    streams: 1_000,
+    publishes: 20_000,
+    messages: 1,
+    bytes: 256,
+  },
+  '100,000 delays of 1 KiB in batches': {
+    streams: 100,
+    publishes: 100,
+    messages: 1_000,
+    bytes: 1_024,
+  },
+  '8,000 delays of 64 KiB': { streams: 100, publishes: 8_000, messages: 1, bytes: 65_536 },
+  '600 delays of 1 MiB': { streams: 100, publishes: 600, messages: 1, bytes: 1_048_000 },
+};
+
+interface Run {
+  readonly name: 'assist' | 'deliver' | 'maintain';
+  readonly memoryMb: number;
+  /** One instance handles these in turn. */
+  readonly events: readonly object[];
+}
+
+/** Serves a copy of the backlog, at its own time. */
+async function serve({ items, objects, nowMs }: Backlog, dist: string): Promise<StandIns> {
+  const standIns = await StandIns.start(dist);
+  const table = createMemoryTable();
+  for (const item of [...items, LAYOUT_ITEM]) await table.put({ item }, 'orphan');
+  standIns.tables.set(TABLE, table);
+  for (const [name, bytes] of objects) standIns.s3.objects.set(name, bytes);
+  standIns.aheadMs = nowMs - Date.now();
+  standIns.intercept = async ({ service, request }) => {
+    // The record would keep every response.
+    standIns.calls.length = 0;
+    if (service === 's3') await sleep(DELAY_MS[request.method] ?? DELAY_MS.PUT);
+    return undefined;
+  };
+  return standIns;
+}
+
+/** The kinds of work that have changed no object yet, so that the peak may not include them. */
+function untouchedWork({ objects, prefixes }: Backlog, standIns: StandIns): string[] {
+  const after = new Set(standIns.s3.objects.entries().map(([name]) => name));
+  const changed = [...after.symmetricDifference(objects)];
+  const isChanged = (prefix: string) => changed.some((name) => name.startsWith(prefix));
+  return Object.keys(prefixes).filter((work) => !prefixes[work].some(isChanged));
+}
+
+async function peakOf(
+  backlog: Backlog,
+  dist: string,
+  { name, memoryMb, events }: Run,
+): Promise<number> {
+  using standIns = await serve(backlog, dist);
+  const file = join(dist, `${name}.js`);
+  await using instance = await Instance.start(standIns, { file, table: TABLE, memoryMb });
+  for (let run = 1; ; run++) {
+    for (const event of events)
+      await instance.invoke({ ...event, until_ms: Date.now() + standIns.aheadMs + JOB_MS });
+    const untouched = untouchedWork(backlog, standIns);
+    if (untouched.length === 0) return await instance.peakMib();
+    if (run === RUNS_MAX) throw new Error(`${name} made no progress with ${untouched.join(', ')}`);
+  }
+}
+
+async function measure(backlog: Backlog, caller: Run['name']): Promise<Record<string, number>> {
+  using dist = temporaryFolder();
+  await buildFunctions({ outdir: dist.path });
+  const peaks: Record<string, number> = {};
+  let isWithinLimit = true;
+  for (const name of [caller, 'assist'] as const) {
+    for (const memoryMb of new Set([STAGE[`${name}MemoryMb`], SMALL_MB])) {
+      const events = name === 'assist' ? backlog.jobs : [{}];
+      const peakMib = await peakOf(backlog, dist.path, { name, memoryMb, events });
+      peaks[`${name} at ${memoryMb} MB, MiB`] = peakMib;
+      if (peakMib > SHARE_MAX * memoryMb) isWithinLimit = false;
+    }
+  }
+  if (!isWithinLimit) throw new Error(`too much memory: ${JSON.stringify(peaks)}`);
+  return peaks;
+}
+
+export const BACKLOG_MEMORY_ROWS = {
+  'function memory, built: all maintenance at once': async ({ seed }) =>
+    measure(await maintenanceBacklog(seed), 'maintain'),
+  ...Object.fromEntries(
+    Object.entries(BURSTS).map(([name, burst]) => [
+      `function memory, built: ${name}`,
+      async ({ seed }) => measure(await deliveryBacklog(seed, burst), 'deliver'),
+    ]),
+  ),
+};
