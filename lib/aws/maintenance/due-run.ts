@@ -9,6 +9,7 @@ import type { AwsContext } from '../aws-context.ts';
 import { EXPIRIES_PER_BATCH, ExpiryBatch } from '../expiry/expire-streams.ts';
 import type { DueItem } from './due-work.ts';
 import { type DueTask, idOf, isDerived, type ListTasks, sequenceOf } from './list-tasks.ts';
+import { createPageTurns, withPageTurns } from './page-turns.ts';
 import { isDuplicate, performTask, type TaskInput } from './perform-task.ts';
 import { contextUntil } from './run-context.ts';
 
@@ -60,6 +61,7 @@ export class DueRun {
   readonly #listTasks: ListTasks;
   readonly #signal: AbortSignal;
   readonly #beganMs: number;
+  readonly #pageTurns = createPageTurns();
   readonly #lanes = new Map<Lane, LaneState>();
   /** The sequences that are queued or running, by name. */
   readonly #unfinished = new Map<string, Sequence>();
@@ -140,7 +142,7 @@ export class DueRun {
   #startQueued(): void {
     for (const [lane, { queued, running }] of this.#lanes) {
       for (const sequence of queued) {
-        if (running.size === LANES[lane] || this.#signal.aborted) break;
+        if (running.size === this.#widthOf(lane) || this.#signal.aborted) break;
         queued.delete(sequence);
         const stop = new AbortController();
         const ended = this.#track(async () => {
@@ -151,6 +153,12 @@ export class DueRun {
         running.set(sequence, { stop, ended });
       }
     }
+  }
+
+  /** A flush uses up to 32 connections, whose memory a small function lacks. Four flushes use all the CPU time of 512 MB. */
+  #widthOf(lane: Lane): number {
+    if (lane !== 'flushes') return LANES[lane];
+    return Math.ceil(LANES.flushes * this.#context.memoryShare ** 3);
   }
 
   #continueLane(lane: Lane): void {
@@ -166,7 +174,7 @@ export class DueRun {
 
   async #runSequence(sequence: Sequence, signal: AbortSignal): Promise<void> {
     const { name, tasks, expiries } = sequence;
-    const context = contextUntil(this.#context, signal);
+    const context = this.#contextOf(sequence.lane, signal);
     const hasTombstone = tasks.values().some(({ kind }) => kind === 'tombstone');
     for (const task of tasks) {
       if (signal.aborted) return;
@@ -180,6 +188,12 @@ export class DueRun {
     this.#endedSinceListing.add(name);
     this.#ended.add(name);
     this.#listing.withTombstones ||= hasTombstone;
+  }
+
+  #contextOf(lane: Lane, signal: AbortSignal): AwsContext {
+    const context = contextUntil(this.#context, signal);
+    if (lane !== 'cleanup') return context;
+    return { ...context, table: withPageTurns(context.table, this.#pageTurns) };
   }
 
   /** Returns false if the task was interrupted. */

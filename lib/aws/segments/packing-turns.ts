@@ -36,7 +36,9 @@ export class PackingTurns {
 
   /** A small piece never waits. */
   async run<Result>({ objects, bytes }: PieceSize, pack: () => Promise<Result>): Promise<Result> {
-    const slots = Math.max(SLOTS_FOR_OBJECTS * objects, SLOTS_FOR_BYTES * Math.min(bytes, 1));
+    // A smaller function needs as much for the runtime and its other tasks, so the room for pieces shrinks faster.
+    const byBytes = (SLOTS_FOR_BYTES * Math.min(bytes, 1)) / this.#memoryShare;
+    const slots = Math.max(SLOTS_FOR_OBJECTS * objects, byBytes);
     const weight = Math.ceil(slots / this.#memoryShare);
     if (weight <= 1) return await pack();
     const signal = this.#signal;

@@ -40,7 +40,7 @@ test('DR7: a function learns its memory from Lambda', () => {
 
 test.each([
   [1_769, 3],
-  [512, 2],
+  [512, 1],
 ])('DR7: at %i MB, %i full pieces are built at once', async (memoryMb, expected) => {
   const { packingTurns } = contextOf(memoryMb);
   let started = 0;
