@@ -59,6 +59,7 @@ export class HistoryRig {
   nowMs = 1_800_000_000_000;
   readonly #streams = new Map<string, GeneratedStream>();
   #deadlineMs = Number.POSITIVE_INFINITY;
+  #draws = 0;
 
   /** Its last segment was packed 65 minutes ago. */
   async add(shape: HistoryShape, settings: StreamSettings = {}): Promise<GeneratedStream> {
@@ -128,13 +129,12 @@ export class HistoryRig {
   }
 
   #parts(): Parameters<typeof createAwsContext>[0] {
-    let draws = 0;
     return {
       table: this.#generatedTable(),
       objects: this.#generatedObjects(),
       clock: { ...createManualClock(0), nowMs: () => this.nowMs, elapsedMs: () => this.nowMs },
       // High values, so that no sample is taken of the pieces, which have no content.
-      random: { hex128: () => `ff${draws++}`.padEnd(32, 'f') },
+      random: { hex128: () => `ff${this.#draws++}`.padEnd(32, 'f') },
       meter: createPrometheusMeter(),
       telemetry: { warn() {}, error: (event) => void this.told.push(event) },
     };
