@@ -4,11 +4,15 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
+import { idOf, sequenceOf } from '../../../lib/aws/maintenance/list-tasks.ts';
 import { numberValue, textValue } from '../../../lib/aws/shared/attribute.ts';
+import { TIMER_SHARDS } from '../../../lib/aws/shared/table-key.ts';
 import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
 import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
 import { buildFunctions } from '../../../scripts/build-functions.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
+import { range } from '../../support/read/read-steps.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { DELAY_MS } from '../simulated-aws/function-process.ts';
 import { type Backlog, type Burst, deliveryBacklog, maintenanceBacklog } from './backlogs.ts';
@@ -18,7 +22,7 @@ import { StandIns } from './stand-ins.ts';
 const SMALL_MB = 512;
 const SHARE_MAX = 3 / 4;
 const TABLE = 'backlog';
-const RUNS_MAX = 5;
+const RUNS_MAX = 10;
 const JOB_MS = 55_000;
 
 /** The fleet model has no such item, without which a function writes no drafts or key indexes. */
@@ -48,9 +52,20 @@ const BURSTS: Readonly<Record<string, Burst>> = {
 interface Run {
   readonly name: 'assist' | 'deliver' | 'maintain';
   readonly memoryMb: number;
-  /** One instance handles these in turn. */
-  readonly events: readonly object[];
+  /** The events of the next run, which one instance handles in turn. */
+  eventsOf(standIns: StandIns): Promise<readonly object[]>;
 }
+
+/** By caller, jobs for `assist` that cover all of the work that is left. */
+const JOBS: Readonly<Record<'deliver' | 'maintain', Run['eventsOf']>> = {
+  deliver: async () =>
+    range(0, TIMER_SHARDS).map((shard) => ({ job: 'delivery', loop: `delayed-${shard}` })),
+  async maintain({ tables, aheadMs }) {
+    const tasks = await findDue(tables.get(TABLE), Date.now() + aheadMs);
+    const sequences = [...Map.groupBy(tasks, sequenceOf).values()].map((own) => own.map(idOf));
+    return [{ job: 'maintenance', sequences }];
+  },
+};
 
 /** Serves a copy of the backlog, at its own time. */
 async function serve({ items, objects, nowMs }: Backlog, dist: string): Promise<StandIns> {
@@ -69,40 +84,46 @@ async function serve({ items, objects, nowMs }: Backlog, dist: string): Promise<
   return standIns;
 }
 
-/** The kinds of work that have changed no object yet, so that the peak may not include them. */
-function untouchedWork({ objects, prefixes }: Backlog, standIns: StandIns): string[] {
+/** The kinds of work that have changed the objects of under half of their streams, and may not have peaked yet. */
+function laggingWork({ objects, prefixes }: Backlog, standIns: StandIns): string[] {
   const after = new Set(standIns.s3.objects.entries().map(([name]) => name));
   const changed = [...after.symmetricDifference(objects)];
   const isChanged = (prefix: string) => changed.some((name) => name.startsWith(prefix));
-  return Object.keys(prefixes).filter((work) => !prefixes[work].some(isChanged));
+  return Object.keys(prefixes).filter(
+    (work) => prefixes[work].filter(isChanged).length < prefixes[work].length / 2,
+  );
 }
 
 async function peakOf(
   backlog: Backlog,
   dist: string,
-  { name, memoryMb, events }: Run,
+  { name, memoryMb, eventsOf }: Run,
 ): Promise<number> {
   using standIns = await serve(backlog, dist);
   const file = join(dist, `${name}.js`);
   await using instance = await Instance.start(standIns, { file, table: TABLE, memoryMb });
   for (let run = 1; ; run++) {
-    for (const event of events)
+    for (const event of await eventsOf(standIns))
       await instance.invoke({ ...event, until_ms: Date.now() + standIns.aheadMs + JOB_MS });
-    const untouched = untouchedWork(backlog, standIns);
-    if (untouched.length === 0) return await instance.peakMib();
-    if (run === RUNS_MAX) throw new Error(`${name} made no progress with ${untouched.join(', ')}`);
+    const lagging = laggingWork(backlog, standIns);
+    if (lagging.length === 0) return await instance.peakMib();
+    if (run === RUNS_MAX)
+      throw new Error(`${name} made too little progress with ${lagging.join(', ')}`);
   }
 }
 
-async function measure(backlog: Backlog, caller: Run['name']): Promise<Record<string, number>> {
+async function measure(
+  backlog: Backlog,
+  caller: keyof typeof JOBS,
+): Promise<Record<string, number>> {
   using dist = temporaryFolder();
   await buildFunctions({ outdir: dist.path });
   const peaks: Record<string, number> = {};
   let isWithinLimit = true;
   for (const name of [caller, 'assist'] as const) {
     for (const memoryMb of new Set([STAGE[`${name}MemoryMb`], SMALL_MB])) {
-      const events = name === 'assist' ? backlog.jobs : [{}];
-      const peakMib = await peakOf(backlog, dist.path, { name, memoryMb, events });
+      const eventsOf = name === 'assist' ? JOBS[caller] : async () => [{}];
+      const peakMib = await peakOf(backlog, dist.path, { name, memoryMb, eventsOf });
       peaks[`${name} at ${memoryMb} MB, MiB`] = peakMib;
       if (peakMib > SHARE_MAX * memoryMb) isWithinLimit = false;
     }

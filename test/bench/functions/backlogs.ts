@@ -2,7 +2,6 @@
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { putDue } from '../../../lib/aws/maintenance/due-work.ts';
-import { idOf, listAllTasks, sequenceOf } from '../../../lib/aws/maintenance/list-tasks.ts';
 import {
   bytesValue,
   listOf,
@@ -15,7 +14,6 @@ import {
   indexPartition,
   keyIndexListKey,
   offsetSortKey,
-  TIMER_SHARDS,
   tailKey,
 } from '../../../lib/aws/shared/table-key.ts';
 import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
@@ -46,8 +44,6 @@ export interface Backlog {
   readonly nowMs: number;
   readonly items: readonly Item[];
   readonly objects: ReadonlyMap<string, Uint8Array>;
-  /** Jobs for `assist` that cover all of the work. */
-  readonly jobs: readonly object[];
   /** For each kind of work, the prefixes under which it writes or deletes objects. */
   readonly prefixes: Readonly<Record<string, readonly string[]>>;
 }
@@ -151,9 +147,7 @@ export async function maintenanceBacklog(seed: number): Promise<Backlog> {
     drafts: await prefixesOf(fleet, drafted, segmentPrefix),
     flushes: await prefixesOf(fleet, flushed, chunkPrefix),
   };
-  const tasks = await listAllTasks(fleet, { withTombstones: false });
-  const sequences = [...Map.groupBy(tasks, sequenceOf).values()].map((own) => own.map(idOf));
-  return { ...(await contentsOf(fleet)), prefixes, jobs: [{ job: 'maintenance', sequences }] };
+  return { ...(await contentsOf(fleet)), prefixes };
 }
 
 /** Incompressible delayed messages that are due together. */
@@ -171,7 +165,6 @@ export async function deliveryBacklog(seed: number, burst: Burst): Promise<Backl
   await fleet.run(fleet.sleep(MINUTE_MS));
   return {
     ...(await contentsOf(fleet)),
-    jobs: range(0, TIMER_SHARDS).map((shard) => ({ job: 'delivery', loop: `delayed-${shard}` })),
     prefixes: { releases: await prefixesOf(fleet, streams, chunkPrefix) },
   };
 }
