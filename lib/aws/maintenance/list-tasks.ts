@@ -21,7 +21,7 @@ export interface TombstoneTask extends Tombstone {
 
 export type DueTask = DueItem | TombstoneTask;
 
-/** Tombstones are not sorted by due time, so finding the due ones reads all of them. */
+/** Tombstones are not sorted by due time, so finding the due ones reads up to three pages. */
 export type ListTasks = (
   context: AwsContext,
   options: { readonly withTombstones: boolean },

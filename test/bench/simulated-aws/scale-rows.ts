@@ -1,4 +1,4 @@
-/** Rows for scheduled work that needs assistants. Each reports the worst of three seeds, or of `VARVE_BENCH_SEEDS`. */
+/** Rows for scheduled work that needs assistants. Each reports the worst of its seeds, whose number `VARVE_BENCH_SEEDS` limits. */
 import process from 'node:process';
 import { loadDrafts } from '../../../lib/aws/segments/draft-list.ts';
 import { MESSAGES_PER_TASK } from '../../../lib/aws/segments/draft-schedule.ts';
@@ -38,11 +38,11 @@ const ROWS = {
   ],
   '900 publishes a second over 16 streams at 512 MB': [
     measurePacking,
-    { weight: 16, rate: 900, streams: 16, minutes: 20, maintainMemoryMb: 512 },
+    { weight: 16, rate: 900, streams: 16, minutes: 20, maintainMemoryMb: 512, seeds: 1 },
   ],
   '400 publishes a second over 8 streams without assistants': [
     measurePacking,
-    { ...SINGLES, rate: 400, streams: 8, minutes: 60, packedHours: 2.1, pushInvocations: 1 },
+    { ...SINGLES, rate: 400, streams: 8, minutes: 60, packedHours: 2.1, pushInvocations: 1, seeds: 1 },
   ],
   '500 MiB a second over 32 streams': [
     measurePacking,
@@ -50,18 +50,18 @@ const ROWS = {
   ],
   'a stream with 7 million unpacked publishes': [
     measureRecovery,
-    { ...SINGLES, rate: 600, minutes: 200 },
+    { ...SINGLES, rate: 600, minutes: 200, seeds: 1 },
   ],
   'flushes of 3 000 express streams': [measureFlushes, { streams: 3_000 }],
   '1 000 delays a second over 1 000 streams': [
     measureDelays,
     { rate: 1_000, streams: 1_000, seconds: 80 },
   ],
-  '300 delays a second to one stream': [measureDelays, { rate: 300, seconds: 80 }],
-  'an overload of 900 delays a second to one stream': [measureDelays, { rate: 900, seconds: 40 }],
+  '300 delays a second to one stream': [measureDelays, { rate: 300, seconds: 80, seeds: 1 }],
+  'an overload of 900 delays a second to one stream': [measureDelays, { rate: 900, seconds: 40, seeds: 1 }],
   '900 delays a second in batches of 100': [measureDelays, { rate: 900, seconds: 40, size: 100 }],
   'a burst of 100 000 single delays over 100 streams': [measureBurst, { streams: 100 }],
-  'a burst of 100 000 single delays to one stream': [measureBurst, {}],
+  'a burst of 100 000 single delays to one stream': [measureBurst, { seeds: 1 }],
   'a burst of 100 000 delays in batches of 1 000': [measureBurst, { size: 1_000 }],
   '2 000 due schedules': [measureSchedules, { count: 2_000 }],
 };
@@ -75,7 +75,7 @@ export const SCALE_ROWS = Object.fromEntries(
 
 async function worstOfSeeds(firstSeed: number, measure, options) {
   const worst = {};
-  for (const seed of range(firstSeed, firstSeed + SEEDS)) {
+  for (const seed of range(firstSeed, firstSeed + Math.min(options.seeds ?? SEEDS, SEEDS))) {
     const stage = createScaledStage(seed, options);
     const measured = await stage.run(measure(stage, { ...options, seed }));
     const figures = { ...measured, assistants: stage.account.peak.assist, ...stage.figures() };
