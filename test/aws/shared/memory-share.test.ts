@@ -4,8 +4,10 @@ import { expect, test } from 'vitest';
 import { parseFunctionSettings } from '../../../functions/settings.ts';
 import { createAwsContext } from '../../../lib/aws/create-context.ts';
 import { WINDOW_BYTES } from '../../../lib/aws/read/read-window.ts';
+import { PACKING_LIMITS } from '../../../lib/aws/segments/pack-segment.ts';
 import { memoryShareOf } from '../../../lib/core/function-memory.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createHistory } from '../../bench/simulated-aws/histories.ts';
 import { append, createStream, publish, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { watchRequests } from '../../support/aws/watch-requests.ts';
@@ -94,4 +96,19 @@ test('DR7: a small function reads less ahead, caches less, and reads the same me
   await packAll(store);
   expect([await readTwice(1_024), await readTwice(512)]).toEqual([0, MESSAGES]);
   expect([await blocksAhead(1_024), await blocksAhead(512)]).toEqual([9, 5]);
+});
+
+test.each([
+  [1_769, 2],
+  [512, 4],
+])('DR7: at %i MB, twice the byte limit is packed into %i pieces', async (memoryMb, expected) => {
+  const history = createHistory({ seed: 1, bytes: 256 * 1024, noise: 1 });
+  const { table, objects, open, run } = history.fleet;
+  await run(history.publishUnflushed(8, true));
+  await run(history.seal());
+  const packing = { ...PACKING_LIMITS, pieceBytes: 1024 * 1024 };
+  const { maintenance } = open({ table, objects, packing, memoryMb }).store;
+  await run(maintenance.run(new AbortController().signal));
+
+  expect(objects.names().filter((name) => name.includes('/s/'))).toHaveLength(expected);
 });
