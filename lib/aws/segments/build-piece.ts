@@ -56,7 +56,8 @@ export async function buildPiece(
 ): Promise<BuiltPiece> {
   context.signal?.throwIfAborted();
   const builder = new SegmentBuilder(from, BLOCK_BYTES);
-  const object = new GrowingBytes(context.packing.pieceBytes + LAST_BLOCKS_BYTES);
+  const expectedBytes = (context.packing.pieceBytes + LAST_BLOCKS_BYTES) * context.memoryShare;
+  const object = new GrowingBytes(Math.ceil(expectedBytes));
   const add = (chunk: StoredChunk): void => object.add(builder.add(chunk));
   const isFull = (): boolean =>
     builder.encodedBytes >= bytesMax || builder.end - from >= BATCHED_MESSAGES_MAX;
