@@ -7,13 +7,12 @@ import type { CollectionStep } from './collection-step.ts';
 /** Looks for the pieces of the gaps in the index, in one page of segments. Returns false if the pass must end. */
 export async function checkCoveragePage(step: CollectionStep): Promise<boolean> {
   const { gaps } = step.pass;
-  const settledEnd = step.state.settled?.end ?? 0;
   for (let checked = 0; checked < PAGE_ITEMS && gaps[0] !== undefined; checked++) {
     const [gap] = gaps;
     const segment = await step.segments.holding(gap.from);
     if (segment !== undefined && packedEnd(segment) > gap.from) {
-      // An earlier pass has checked the settled history. Only a gap's ends can be in a segment that still has refs.
-      const skipTo = packedEnd(segment) < segment.end ? 0 : Math.min(settledEnd, gap.end - 1);
+      const checkedEnd = checkedFrom(step, segment.end);
+      const skipTo = packedEnd(segment) < segment.end ? 0 : Math.min(checkedEnd, gap.end - 1);
       gap.from = Math.max(packedEnd(segment), skipTo);
     } else {
       const first = await reportUnlessDropped(step, gap.from);
@@ -23,6 +22,11 @@ export async function checkCoveragePage(step: CollectionStep): Promise<boolean> 
     if (gap.from >= gap.end) gaps.shift();
   }
   return true;
+}
+
+/** The end of the history from this offset on that an earlier pass has found in pieces. */
+function checkedFrom({ state: { settled } }: CollectionStep, from: number): number {
+  return settled?.unpacked.find(({ end }) => end > from)?.base ?? settled?.end ?? 0;
 }
 
 /** Returns the stream's first offset if a concurrent trim explains why nothing covers this one. */

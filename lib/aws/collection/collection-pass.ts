@@ -98,7 +98,7 @@ async function newPass(
     gaps: [],
     spans: [],
     settledRefs: 0,
-    settled: { end: packedEnd, refs: 0, oldestMs: ulidTimeMs(upTo) },
+    settled: { end: packedEnd, refs: 0, unpacked: [], oldestMs: ulidTimeMs(upTo) },
     fullPassMs: isFull ? horizonMs : lastFullMs,
     listings,
     hasDeletedChunks: false,

@@ -24,6 +24,8 @@ export interface Settled {
   readonly end: number;
   /** The number of refs that are left below `end`, in segments that could not be packed. */
   refs: number;
+  /** Ascending ranges that include the offsets of those refs. */
+  readonly unpacked: { readonly base: number; end: number }[];
   /** No other ref has an older id. */
   oldestMs: number;
 }

@@ -5,12 +5,14 @@ import { indexPartition, offsetSortKey } from '../shared/table-key.ts';
 import { keyOf } from '../shared/transaction-visibility.ts';
 import type { PlacedRef } from '../streams/placed-refs.ts';
 import { placedRefs } from '../streams/stream-index.ts';
-import type { IndexSpan } from './collection-state.ts';
+import type { IndexSpan, Settled } from './collection-state.ts';
 import type { CollectionStep } from './collection-step.ts';
 import { IdSet } from './id-set.ts';
 
 /** Keeps the saved state within about 5 KB. */
 const SPANS_MAX = 256;
+/** The last range then grows to include all later ones. */
+const UNPACKED_RANGES_MAX = 64;
 
 export async function scanIndexPage(step: CollectionStep): Promise<void> {
   const { context, tail, pass } = step;
@@ -51,9 +53,9 @@ export function addSpan(step: CollectionStep, refs: readonly PlacedRef[]): void 
   const ids = new IdSet();
   let oldestMs = Number.POSITIVE_INFINITY;
   let newestMs = 0;
-  for (const { ulid, base } of refs) {
+  for (const { ulid, base, end } of refs) {
     const isSettled = base < pass.settled.end;
-    if (isSettled) pass.settled.refs++;
+    if (isSettled) addUnpacked(pass.settled, { base, end });
     if (base < (state.settled?.end ?? 0)) pass.settledRefs++;
     if (compareBytes(ulid, chunksUpTo) > 0) continue;
     const timeMs = ulidTimeMs(ulid);
@@ -70,6 +72,15 @@ export function addSpan(step: CollectionStep, refs: readonly PlacedRef[]): void 
   pass.spans.push(span);
   pass.spans.sort((a, b) => a.base - b.base);
   if (pass.spans.length > SPANS_MAX) mergeClosest(pass.spans);
+}
+
+function addUnpacked(settled: Settled, ref: Pick<PlacedRef, 'base' | 'end'>): void {
+  const { unpacked } = settled;
+  const last = unpacked.at(-1);
+  settled.refs++;
+  if (last !== undefined && (ref.base <= last.end || unpacked.length === UNPACKED_RANGES_MAX))
+    last.end = Math.max(last.end, ref.end);
+  else unpacked.push({ ...ref });
 }
 
 /** Merges the two neighbours that together cover the shortest time. */
