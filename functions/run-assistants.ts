@@ -15,6 +15,12 @@ const REPORT_WAIT_MS = 4_000;
 
 type Dependencies = Pick<FunctionDependencies, 'settings' | 'store' | 'components' | 'telemetry'>;
 
+/**
+ * By instance, the limit for the run after a refusal: one more than Lambda accepted. Under a low concurrency, a run would
+ * otherwise deal many small shares, and get almost all of them back.
+ */
+const nextLimits = new WeakMap<Dependencies['store'], number>();
+
 export class RunAssistants implements Assistants {
   /** The number of invocations so far, including refused ones. */
   calls = 0;
@@ -22,13 +28,16 @@ export class RunAssistants implements Assistants {
   readonly #deadlineMs: number;
   #limit: number;
   #running = 0;
+  #refusals = 0;
 
   /** `leftMs` is the time until the run's deadline. */
   constructor(dependencies: Dependencies, leftMs: number) {
     const { settings, store, components } = dependencies;
     this.#dependencies = dependencies;
     this.#deadlineMs = components.clock.elapsedMs() + leftMs;
-    this.#limit = store.invokeAssist === undefined ? 0 : limitOf(settings);
+    const limit = store.invokeAssist === undefined ? 0 : limitOf(settings);
+    this.#limit = Math.min(limit, nextLimits.get(store) ?? limit);
+    nextLimits.delete(store);
   }
 
   free(): number {
@@ -52,14 +61,19 @@ export class RunAssistants implements Assistants {
     const event = { ...job, until_ms: components.clock.nowMs() + leftMs };
     try {
       const report = await store.invokeAssist?.(event, leftMs + REPORT_WAIT_MS);
-      const isFirstRefusal = report === undefined && this.#limit > 0;
-      if (isFirstRefusal) telemetry.warn('assist_refused', { job: job.job });
+      if (report === undefined) this.#noteRefusal(job);
       // The assistant may lack a permission that the caller has.
       return report?.done === 0 && report.failed > 0 ? undefined : report;
     } catch (error) {
       telemetry.error('assist_failed', { job: job.job, error });
       return undefined;
     }
+  }
+
+  #noteRefusal({ job }: AssistJob): void {
+    const { store, telemetry } = this.#dependencies;
+    if (++this.#refusals === 1) telemetry.warn('assist_refused', { job });
+    nextLimits.set(store, this.calls - this.#refusals + 1);
   }
 
   #leftMs(): number {

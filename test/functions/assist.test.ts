@@ -170,7 +170,8 @@ describe('the assistants of a run', () => {
     const logged = [];
     const telemetry = { warn: (event) => logged.push(event), error: (event) => logged.push(event) };
     const dependencies = { settings, store: { invokeAssist }, components: { clock }, telemetry };
-    return { clock, logged, assistants: new RunAssistants(dependencies, MINUTE_MS) };
+    const nextRun = () => new RunAssistants(dependencies, MINUTE_MS);
+    return { clock, logged, nextRun, assistants: nextRun() };
   }
 
   test.for([
@@ -185,6 +186,14 @@ describe('the assistants of a run', () => {
     for (const _ of range(0, 100)) void assistants.run(JOB);
 
     expect(assistants.calls).toBe(limit);
+  });
+
+  test('AS4: number one more than Lambda accepted in the previous run, until it refuses none', async () => {
+    let calls = 0;
+    const { assistants, nextRun } = open({}, async () => (++calls <= 4 ? { done: 1 } : undefined));
+    await Promise.all(range(0, 20).map(() => assistants.run(JOB)));
+
+    expect([nextRun().free(), nextRun().free()]).toEqual([5, 58]);
   });
 
   test('AS1: end at its deadline, and take no job just before it', async () => {

@@ -29,11 +29,15 @@ export async function runShared(
 
 /** Deals each lane in turn, which spreads the costly kinds of work. The run keeps the first share. */
 function deal(run: DueRun, unfinished: readonly Sequence[], assistants: Assistants): void {
-  // Expiries share one read of the stage's bindings.
-  const movable = unfinished.filter(({ lane }) => lane !== 'expiry');
+  const movable = unfinished.filter((sequence) => !hasLongRead(sequence));
   const byLane = [...Map.groupBy(movable, ({ lane }) => lane).values()].flat();
   const count = assistants.free() + 1;
   const shares = Map.groupBy(byLane, (_, index) => index % count);
   for (const share of shares.values().drop(1))
     run.handOver(share, (sequences) => assistants.run({ job: 'maintenance', sequences }));
+}
+
+/** Such a read cannot resume, and may need the whole run (long-read.ts). */
+function hasLongRead({ tasks }: Sequence): boolean {
+  return tasks.values().some(({ kind }) => kind === 'expiry' || kind === 'consumers');
 }

@@ -51,9 +51,9 @@ async function startRun(tasks, { slowMs = () => 6_000, report, signal = NEVER } 
   return { store, jobs, running, pass };
 }
 
-test('AS1: a run deals each lane in turn, keeps one share and all expiries, and adds up the reports', async () => {
+test('AS1: a run deals each lane in turn, keeps one share and all long reads, and adds up the reports', async () => {
   const tasks = [1, 2, 3].flatMap((n) =>
-    ['segments', 'express', 'expiry'].map((kind) => [kind, n]),
+    ['segments', 'express', 'expiry', 'consumers'].map((kind) => [kind, n]),
   );
   const report = () => ({ done: 10, failed: 1, overdueMs: HOUR_MS });
   const { store, jobs, running, pass } = await startRun(tasks, { report });
@@ -63,7 +63,7 @@ test('AS1: a run deals each lane in turn, keeps one share and all expiries, and 
     ['s2', 'x2'],
     ['s3', 'x3'],
   ]);
-  expect(await running).toMatchObject({ done: 25, failed: 2, overdueMs: HOUR_MS });
+  expect(await running).toMatchObject({ done: 28, failed: 2, overdueMs: HOUR_MS });
   expect(await dueIn(store)).toHaveLength(4);
 });
 

@@ -42,7 +42,15 @@ const ROWS = {
   ],
   '400 publishes a second over 8 streams without assistants': [
     measurePacking,
-    { ...SINGLES, rate: 400, streams: 8, minutes: 60, packedHours: 2.1, pushInvocations: 1, seeds: 1 },
+    {
+      ...SINGLES,
+      rate: 400,
+      streams: 8,
+      minutes: 60,
+      packedHours: 2.1,
+      pushInvocations: 1,
+      seeds: 1,
+    },
   ],
   '500 MiB a second over 32 streams': [
     measurePacking,
@@ -58,7 +66,10 @@ const ROWS = {
     { rate: 1_000, streams: 1_000, seconds: 80 },
   ],
   '300 delays a second to one stream': [measureDelays, { rate: 300, seconds: 80, seeds: 1 }],
-  'an overload of 900 delays a second to one stream': [measureDelays, { rate: 900, seconds: 40, seeds: 1 }],
+  'an overload of 900 delays a second to one stream': [
+    measureDelays,
+    { rate: 900, seconds: 40, seeds: 1 },
+  ],
   '900 delays a second in batches of 100': [measureDelays, { rate: 900, seconds: 40, size: 100 }],
   'a burst of 100 000 single delays over 100 streams': [measureBurst, { streams: 100 }],
   'a burst of 100 000 single delays to one stream': [measureBurst, { seeds: 1 }],
