@@ -12,12 +12,13 @@ const MESSAGES = 100;
 const oldName = (n) =>
   chunkObjectName({ streamId: STREAM_ID, ulid: horizonAt(START_MS - DAY_MS + n) });
 
-/** A stream whose objects follow 100 pages of delete markers. A page holds one name. */
+/** A stream whose objects follow 100 pages of delete markers. A page holds one name, and takes a second. */
 async function openVersioned() {
   const names = new Set(Array.from({ length: 100 }, (_, n) => oldName(n)));
   let onList = () => {};
   const list = async ({ prefix, page = '' }) => {
     onList();
+    await store.clock.advance(1_000);
     const next = [...names].sort().find((name) => name.startsWith(prefix) && name > page);
     return { names: store.objects.names().filter((name) => name === next), next };
   };
@@ -60,10 +61,12 @@ test('a weekly full pass collects a late upload before the listing position', as
   expect(store.objects.names()).not.toContain(oldName(5));
 });
 
-test('a full pass that runs out of time does not block collection', async () => {
+test('a full pass that runs out of time continues in the next runs', async () => {
   const store = await openVersioned();
   await store.cycle(1);
+  await store.objects.put(oldName(95), new Uint8Array(1));
   expect(await store.cycle(8, 50)).toBe(50);
+  await store.maintain(50);
   await store.maintain(50);
   expect(store.objects.names()).toHaveLength(1);
 });
