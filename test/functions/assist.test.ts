@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { parseAssistEvent } from '../../functions/assist-job.ts';
 import { RunAssistants } from '../../functions/run-assistants.ts';
+import { catchUp } from '../../functions/shared-loops.ts';
 import { ANYONE } from '../../lib/core/access/permission.ts';
 import { declareQueue } from '../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../lib/services/queues/publish-to-queue.ts';
@@ -131,6 +132,29 @@ describe('deliver', () => {
     expect(stage.account.invocations.assist).toBeGreaterThan(0);
     // One instance of deliver has the CPU time for about 75.
     expect(figures['schedules/s']).toBeGreaterThan(100);
+  });
+
+  test('AS2: an assistant leaves the gap between passes, and returns once its loop is blocked', async () => {
+    const stage = createScaledStage(1);
+    const { clock } = stage;
+    const beganMs = [];
+    const schedules = {
+      ...stage.setUp.schedules,
+      gapMs: 5,
+      async wakes(_, limit) {
+        if (limit === 1) beganMs.push(clock.elapsedMs());
+        return beganMs.length > 5
+          ? []
+          : range(0, limit).map((at) => ({ name: `${at}`, tag: 't', wakeMs: 0 }));
+      },
+      load: async () => undefined,
+      dropWake: () => (beganMs.length > 2 ? Promise.reject(new Error('down')) : undefined),
+    };
+    await stage.run(
+      catchUp({ ...stage.setUp, schedules }, 'schedules', new AbortController().signal),
+    );
+
+    expect(beganMs).toEqual([0, 500, 1_000]);
   });
 
   test('AS2: moves a backlog of checks', async () => {

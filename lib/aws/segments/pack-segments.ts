@@ -15,6 +15,7 @@ import type { Item } from '../shared/table.ts';
 import { controlKey } from '../shared/table-key.ts';
 import { loadAnchor } from '../shared/transaction-visibility.ts';
 import { GRACE_MS } from '../streams/horizon.ts';
+import { firstRefs } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { packPiece } from './pack-segment.ts';
 import { decodeSegment, type SealedSegment, segmentKey } from './segment-item.ts';
@@ -22,8 +23,8 @@ import { sealedSegments } from './stream-segments.ts';
 
 /** Each takes a few seconds, and other streams are waiting. */
 const PIECES_PER_RUN = 4;
-/** A scan saves its position whenever it has passed this many packed segments. */
-const SEGMENTS_PER_SAVE = 1_000;
+/** After this many packed segments, a scan looks up where the index continues. */
+const SEGMENTS_PER_SKIP = 60;
 
 interface Packed {
   /** When to continue, if work remains. */
@@ -48,7 +49,7 @@ export async function packSegments(context: AwsContext, stream: CachedStream): P
 async function packScanned(
   context: AwsContext,
   stream: CachedStream,
-  { from, packedTo, triedEnd }: Scanned,
+  { from, packedTo }: Scanned,
 ): Promise<Packed> {
   const { streamId } = stream.tail;
   if (from === undefined) return { packedTo };
@@ -56,7 +57,7 @@ async function packScanned(
   if (lease.kind === 'gone') return { packedTo };
   if (lease.kind === 'taken') return { packedTo, againMs: lease.untilMs };
   try {
-    return await packFrom(context, stream, { from, packedTo, triedEnd });
+    return await packFrom(context, stream, { from, packedTo });
   } finally {
     await endLease(context, streamId, lease.holder);
   }
@@ -70,7 +71,6 @@ interface Scanned {
   readonly from: number | undefined;
   readonly packedTo: number;
   readonly sealedEnd: number;
-  readonly triedEnd: number;
 }
 
 /** Scans from the recorded packed end, which a crashed packer may have left behind. */
@@ -83,9 +83,7 @@ async function scanSegments(context: AwsContext, stream: CachedStream): Promise<
     undefined,
     false,
   ];
-  const triedEnd = control?.['pt'] === undefined ? 0 : numberOf(control, 'pt');
-  const range = { from: Math.max(first, recordedEnd), triedEnd };
-  for await (const segment of segmentsToTry(context, streamId, range)) {
+  for await (const segment of segmentsToTry(context, stream, Math.max(first, recordedEnd))) {
     if (segment.packedMs === undefined) unpacked ??= segment.first;
     else packedTo = segment.end;
     isWanted = isToBePacked(context, stream, segment);
@@ -95,36 +93,26 @@ async function scanSegments(context: AwsContext, stream: CachedStream): Promise<
     await advancePackedEnd(context, streamId, packedTo);
   }
   const sealedEnd = control === undefined ? 0 : numberOf(control, 'se');
-  return { from: isWanted ? unpacked : undefined, packedTo, sealedEnd, triedEnd };
-}
-
-interface ScanRange {
-  readonly from: number;
-  /** Attribute `pt`. Every segment below it is packed, or could not be packed when it was tried. */
-  readonly triedEnd: number;
+  return { from: isWanted ? unpacked : undefined, packedTo, sealedEnd };
 }
 
 /**
- * Yields the segments up to the first unpacked one, and then those from `triedEnd` on. A segment with a lost chunk holds
- * back the packed end, so every later segment would otherwise be read again at each seal.
+ * Skips long runs of segments that have no index left to pack. A segment with a lost chunk holds back the packed end, so
+ * every later one would otherwise be read again at each seal.
  */
 async function* segmentsToTry(
-  context: AwsContext,
-  streamId: StreamId,
-  { from, triedEnd }: ScanRange,
+  { table }: AwsContext,
+  { tail: { streamId, base } }: CachedStream,
+  from: number,
 ): AsyncGenerator<SealedSegment> {
-  const { table } = context;
   let segments = sealedSegments(table, streamId, from);
-  let position: Position = 'pe';
-  let passed = 0;
+  let packed = 0;
   for (let next = await segments.next(); !next.done; next = await segments.next()) {
     const { packedMs, end } = next.value;
     yield next.value;
-    if (packedMs === undefined) {
-      position = 'pt';
-      if (end < triedEnd) segments = sealedSegments(table, streamId, triedEnd);
-    } else if (++passed % SEGMENTS_PER_SAVE === 0)
-      await advancePosition(context, streamId, { position, end });
+    if (packedMs === undefined || ++packed % SEGMENTS_PER_SKIP !== 0) continue;
+    const [indexed] = await firstRefs(table, streamId, end);
+    segments = sealedSegments(table, streamId, Math.max(end, (indexed?.base ?? base) - 1));
   }
 }
 
@@ -152,11 +140,11 @@ function isToBePacked(
 async function packFrom(
   context: AwsContext,
   stream: CachedStream,
-  { from, triedEnd, packedTo: before }: ScanRange & { readonly packedTo: number },
+  { from, packedTo: before }: { readonly from: number; readonly packedTo: number },
 ): Promise<Packed> {
   const { streamId } = stream.tail;
   let [left, isComplete, packedTo] = [PIECES_PER_RUN, true, before];
-  for await (const found of segmentsToTry(context, streamId, { from, triedEnd })) {
+  for await (const found of segmentsToTry(context, stream, from)) {
     const { segment, pieces, isBudgetSpent } = await packOne(context, stream, { found, left });
     left -= pieces;
     if (isBudgetSpent) {
@@ -165,8 +153,7 @@ async function packFrom(
     }
     const isPacked = segment === undefined || segment.packedMs !== undefined;
     if (isPacked) packedTo = found.end;
-    const hasSkipped = from < triedEnd && found.end > triedEnd;
-    isComplete &&= isPacked && !hasSkipped;
+    isComplete &&= isPacked;
     // Defensive: a segment stays incomplete only if it was dropped concurrently.
     if (isComplete) await advancePackedEnd(context, streamId, found.end);
   }
@@ -227,24 +214,17 @@ async function loadSegment(
 }
 
 /** Every segment that ends at or below attribute `pe` is packed or dropped. */
-function advancePackedEnd(context: AwsContext, streamId: StreamId, end: number): Promise<void> {
-  return advancePosition(context, streamId, { position: 'pe', end });
-}
-
-/** The attributes of the packed end and the tried end. */
-type Position = 'pe' | 'pt';
-
-async function advancePosition(
+async function advancePackedEnd(
   { table }: AwsContext,
   streamId: StreamId,
-  { position, end }: { readonly position: Position; readonly end: number },
+  end: number,
 ): Promise<void> {
   await table.update(
     {
       key: controlKey(streamId),
-      update: `SET #${position} = :end`,
-      // A position that moved back would only cause packed segments to be read again.
-      condition: `attribute_exists(#k) AND (attribute_not_exists(#${position}) OR #${position} < :end)`,
+      update: 'SET #pe = :end',
+      // A packed end that moved back would only cause packed segments to be read again.
+      condition: 'attribute_exists(#k) AND (attribute_not_exists(#pe) OR #pe < :end)',
       values: { ':end': numberValue(end) },
     },
     'monotonic',

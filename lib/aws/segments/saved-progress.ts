@@ -5,7 +5,7 @@ import type { Attribute } from '../shared/table.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 
 /** Part of the checksum. Change it with any saved type, so that builds ignore each other's progress. */
-const PROGRESS_VERSION = 1;
+const PROGRESS_VERSION = 2;
 const CHECKSUM_BYTES = 4;
 
 export function encodeProgress(progress: object, stream: CachedStream): Attribute {

@@ -1,11 +1,13 @@
 /** The tasks of a stream whose history does not fit in one run. A run lasts three modelled seconds. */
 import { expect, test } from 'vitest';
+import { unneededChunks } from '../../../lib/aws/collection/unneeded-chunks.ts';
 import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
 import { retainStream } from '../../../lib/aws/segments/retain-stream.ts';
 import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
 import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
 import { bytesOf, bytesValue, textValue } from '../../../lib/aws/shared/attribute.ts';
 import { controlKey } from '../../../lib/aws/shared/table-key.ts';
+import { parseChunkObjectName } from '../../../lib/format/object-key.ts';
 import { type HistoryShape, ITEM_REFS, MESSAGE_BYTES } from './generated-stream.ts';
 import { HistoryRig, HOUR_MS, removalStep, type TaskStep } from './history-rig.ts';
 
@@ -174,6 +176,8 @@ test('the weekly listing continues in the next pass, and finds an upload behind 
   rig.nowMs += WEEK_MS;
   await rig.finish(stream);
   expect(stored()).toEqual([0, 1, 0]);
+  const later = await findDue(rig.table, rig.nowMs + WEEK_MS, { fromMs: rig.nowMs });
+  expect(later).toMatchObject([{ kind: 'removal' }]);
 
   rig.nowMs += HOUR_MS;
   await rig.finish(stream);
@@ -190,6 +194,29 @@ test('the piece of an old segment whose item is lost is kept, and reported', asy
 
   expect(stream.pieces.count()).toBe(2_002);
   expect(rig.told).toContain('collection_skipped');
+});
+
+test('the piece of an old segment whose item no longer lists it is kept', async () => {
+  const { rig, stream } = await open({ ...OLD, collected: 2_000 });
+  await rig.finish(stream);
+  const intact = stream.segmentItem.bind(stream);
+  stream.segmentItem = (at) => (at === 1_500 ? { ...intact(at), o: { L: [] } } : intact(at));
+  rig.nowMs += WEEK_MS;
+
+  await rig.finish(stream);
+
+  expect(stream.pieces.count()).toBe(2_002);
+});
+
+test('a span that has more refs than its scan counted, and than a step may read, keeps its chunks', async () => {
+  const { rig, stream } = await open({ inSegment: 16, unpacked: 140_000 });
+  const context = rig.open();
+  const { tail } = await context.streams.loadById(stream.id);
+  const span = { base: 0, end: stream.next, refs: 16, oldestMs: 0, newestMs: 2 ** 47 };
+  const step = { context, tail, pass: { spans: [span] }, spanIds: new WeakMap() };
+  const last = parseChunkObjectName(stream.chunks.keyAt(stream.next - 1));
+
+  expect(await unneededChunks(step, [last])).toEqual([]);
 });
 
 test('T5: retention drops more segments than a run can read', async () => {

@@ -34,7 +34,7 @@ async function startRun(tasks, { slowMs = () => 6_000, report, signal = NEVER } 
       },
     }),
   });
-  for (const [kind, stream] of tasks) await addTask(store, [kind, stream]);
+  for (const [kind, stream, dueMs] of tasks) await addTask(store, [kind, stream], dueMs);
   const jobs = [];
   const assistants = {
     free: () => 2 - jobs.length,
@@ -85,6 +85,23 @@ test('AS1: a run shares its slow sequences although it keeps finishing quick one
   }
 
   expect(jobs.flat()).toContain('s2');
+});
+
+test('AS1: a share has at most about 10,000 tasks, and some of each of its sequences', async () => {
+  const long = range(1, 6).flatMap((stream) =>
+    range(0, 2_000).map((dueMs) => ['express', stream, dueMs]),
+  );
+  const short = range(0, 30).map((stream) => ['keys', 16 + stream]);
+  const deadline = new AbortController();
+  const options = { signal: deadline.signal, report: () => ({ done: 1 }) };
+  const { jobs, pass } = await startRun([...long, ...short], options);
+  await pass(7);
+  deadline.abort();
+
+  const sequences = Map.groupBy(jobs[0], (name) => name);
+  expect(sequences.size).toBe(12);
+  for (const { length } of sequences.values())
+    expect(length).toBeLessThanOrEqual(Math.ceil(10_000 / 12));
 });
 
 test('AS4: a share that is lost until the deadline stays due, and counts as late', async () => {

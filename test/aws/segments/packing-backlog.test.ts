@@ -5,7 +5,14 @@ import { PackingTurns } from '../../../lib/aws/segments/packing-turns.ts';
 import { controlKey } from '../../../lib/aws/shared/table-key.ts';
 import { STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
-import { HOUR_MS, objectsOf, packAll, publishMore, publishSegments } from './segment-steps.ts';
+import {
+  collectAll,
+  HOUR_MS,
+  objectsOf,
+  packAll,
+  publishMore,
+  publishSegments,
+} from './segment-steps.ts';
 
 /** The run ends in its second step, with the upload of its sixth piece. */
 async function packPartly(store) {
@@ -47,24 +54,19 @@ test('AS7: the history after a segment that cannot be packed is not read again a
       },
     }),
   });
-  await publishSegments(store, 1_010, { inSegment: 1 });
-  const [lost] = objectsOf(store, 'chunks');
-  const bytes = await store.objects.get(lost);
-  await store.objects.deleteMany([lost]);
+  await publishSegments(store, 500, { inSegment: 1 });
+  const chunks = objectsOf(store, 'chunks');
+  const bytes = await store.objects.get(chunks[400]);
+  await store.objects.deleteMany([chunks[0], chunks[400]]);
   await packAll(store.another());
+  await collectAll(store.another());
+  await store.objects.put(chunks[400], bytes);
   await publishMore(store, 1);
-  read = 0;
   await packAll(store);
-  expect(read).toBeLessThan(1_000);
-  expect(objectsOf(store, 'pieces')).toHaveLength(1_009);
 
-  await store.objects.put(lost, bytes);
-  for (const packedEnd of ['1', '1011']) {
-    await store.clock.advance(HOUR_MS);
-    await packAll(store.another());
-    expect((await store.table.get(controlKey(STREAM_ID))).pe.N).toBe(packedEnd);
-    await publishMore(store, 1);
-  }
+  expect(read).toBeLessThan(chunks.length);
+  // The new segment and the recovered one are packed too.
+  expect(objectsOf(store, 'pieces')).toHaveLength(499);
 });
 
 test('interrupted work stops waiting for its turn, and never takes it', async () => {
