@@ -91,7 +91,7 @@ test('AS1: a share has at most about 10,000 tasks, and some of each of its seque
   const long = range(1, 6).flatMap((stream) =>
     range(0, 2_000).map((dueMs) => ['express', stream, dueMs]),
   );
-  const short = range(0, 30).map((stream) => ['keys', 16 + stream]);
+  const short = range(0, 15).flatMap((stream) => ['keys', 'removal'].map((kind) => [kind, stream]));
   const deadline = new AbortController();
   const options = { signal: deadline.signal, report: () => ({ done: 1 }) };
   const { jobs, pass } = await startRun([...long, ...short], options);
