@@ -98,10 +98,11 @@ test('AS1: a share has at most about 10,000 tasks, and some of each of its seque
   await pass(7);
   deadline.abort();
 
-  const sequences = Map.groupBy(jobs[0], (name) => name);
-  expect(sequences.size).toBe(12);
-  for (const { length } of sequences.values())
-    expect(length).toBeLessThanOrEqual(Math.ceil(10_000 / 12));
+  const shares = jobs.map((job) => [...Map.groupBy(job, (name) => name).values()]);
+  expect(shares.map(({ length }) => length).sort()).toEqual([11, 12]);
+  for (const share of shares)
+    for (const tasks of share)
+      expect(tasks.length).toBeLessThanOrEqual(Math.ceil(10_000 / share.length));
 });
 
 test('AS4: a share that is lost until the deadline stays due, and counts as late', async () => {
