@@ -23,7 +23,7 @@ import {
 import type { PlacedPiece } from './segment-item.ts';
 import { sealedSegments } from './stream-segments.ts';
 
-/** Four million entries. A merge holds twice its size in memory. */
+/** Four million entries. A merge holds twice its size in memory, and a function of half the memory has about a quarter of the room. */
 const MERGED_BYTES_MAX = 64 * 1024 * 1024;
 /** A server needs its memory for requests. */
 const SERVER_MERGED_BYTES_MAX = 16 * 1024 * 1024;
@@ -126,7 +126,7 @@ async function addIndex(
   // Only a server has an interval of its own.
   const bytesMax =
     context.maintainEveryMs === undefined
-      ? MERGED_BYTES_MAX * context.memoryShare
+      ? MERGED_BYTES_MAX * context.memoryShare ** 2
       : SERVER_MERGED_BYTES_MAX;
   let broken: PlacedPiece | undefined;
   for (const index of absorbedBy({ base, size }, mergeable, bytesMax)) {

@@ -14,6 +14,7 @@ import { buildFunctions } from '../../../scripts/build-functions.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { deployedFunction } from '../simulated-aws/deployment.ts';
 import { DELAY_MS } from '../simulated-aws/function-process.ts';
 import { type Backlog, type Burst, deliveryBacklog, maintenanceBacklog } from './backlogs.ts';
 import { Instance } from './instance.ts';
@@ -101,7 +102,14 @@ async function peakOf(
 ): Promise<number> {
   using standIns = await serve(backlog, dist);
   const file = join(dist, `${name}.js`);
-  await using instance = await Instance.start(standIns, { file, table: TABLE, memoryMb });
+  const { MALLOC_MMAP_THRESHOLD_ } = deployedFunction(name).environment;
+  const environment = { MALLOC_MMAP_THRESHOLD_ };
+  await using instance = await Instance.start(standIns, {
+    file,
+    table: TABLE,
+    memoryMb,
+    environment,
+  });
   for (let run = 1; ; run++) {
     for (const event of await eventsOf(standIns))
       await instance.invoke({ ...event, until_ms: Date.now() + standIns.aheadMs + JOB_MS });

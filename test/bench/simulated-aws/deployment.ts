@@ -14,6 +14,7 @@ export interface DeployedFunction {
   readonly wakes: boolean;
   /** Whether its environment names the assist function. */
   readonly shares: boolean;
+  readonly environment: Readonly<Record<string, string>>;
   allows(action: string, resource: string): boolean;
 }
 
@@ -83,6 +84,7 @@ export function deployedFunction(name: FunctionName): DeployedFunction {
     everyMs: minutes === undefined ? undefined : 60_000 * Number(minutes),
     wakes: Boolean(variables.VARVE_DELIVER_FUNCTION),
     shares: Boolean(variables.VARVE_ASSIST_FUNCTION),
+    environment: variables,
     allows: (action, resource) =>
       grants.some(({ actions, resources }) => actions.test(action) && resources.test(resource)),
   };
