@@ -14,7 +14,7 @@ import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { append, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
-import { HOUR_MS, keysOf, maintain, publishSegments } from '../segments/segment-steps.ts';
+import { HOUR_MS, keysOf, maintain, packAll, publishSegments } from '../segments/segment-steps.ts';
 
 interface Creator {
   create(store: MemoryAws): Promise<unknown>;
@@ -157,6 +157,17 @@ describe.each(CREATORS)('%s', (_name, { create, update, letter, isDone }) => {
 
     expect(dueOf(store).includes(letter) || (await isDone(store))).toBe(true);
   });
+});
+
+test('a successor that is due much later does not replace the task of a writer in flight', async () => {
+  const store = openMemoryAws();
+  await publishSegments(store, 30, { inSegment: 10, max_age: 100 * HOUR_MS });
+  const [, { update, isDone }] = CREATORS.at(-1);
+
+  await openSegment(interrupted(store, update, () => packAll(store)));
+  await packAll(store);
+
+  expect(await isDone(store)).toBe(true);
 });
 
 /** A maintainer that finds nothing to do, and pauses before it records that. */

@@ -108,15 +108,6 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    name: 'end-by-later-successor',
-    what: 'lets a task that is not yet due replace one that new work relies on',
-    scenario: 'maintaining',
-    seedsMax: 1_000,
-    patches: [
-      { file: RUN, find: 'if (continuesNow) return', replace: 'if (againMs !== undefined) return' },
-    ],
-  },
-  {
     name: 'due-removed-first',
     what: 'deletes a task before running it',
     scenario: 'maintaining',
