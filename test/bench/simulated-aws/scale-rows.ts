@@ -71,6 +71,7 @@ const ROWS = {
     { rate: 900, seconds: 40, seeds: 1 },
   ],
   '900 delays a second in batches of 100': [measureDelays, { rate: 900, seconds: 40, size: 100 }],
+  '900 delays a second in batches of 500': [measureDelays, { rate: 900, seconds: 80, size: 500 }],
   'a burst of 100 000 single delays over 100 streams': [measureBurst, { streams: 100 }],
   'a burst of 100 000 single delays to one stream': [measureBurst, { seeds: 1 }],
   'a burst of 100 000 delays in batches of 1 000': [measureBurst, { size: 1_000 }],
