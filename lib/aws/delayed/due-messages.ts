@@ -13,13 +13,13 @@ export interface LoadedTimer {
   readonly due: DueMessage;
 }
 
-/** Concurrent object reads. */
+/** Concurrent object reads. At 512 MB, 16 use all the CPU time, and further connections only take memory. */
 const READS_MAX = 64;
 
 /** Serves successive plans of one shard, until a read fails. */
 export class RecordReader {
   readonly #context: AwsContext;
-  readonly #slots = new Slots(READS_MAX);
+  readonly #slots: Slots;
   readonly #defer: ((read: Promise<unknown>) => void) | undefined;
   /** The reads of the last call, by message. A stored message never changes. */
   #reads = new Map<string, Promise<readonly LoadedTimer[]>>();
@@ -28,6 +28,7 @@ export class RecordReader {
   constructor(context: AwsContext, defer?: (read: Promise<unknown>) => void) {
     this.#defer = defer;
     this.#context = context;
+    this.#slots = new Slots(Math.ceil(READS_MAX * context.memoryShare ** 2));
   }
 
   /**
