@@ -1,7 +1,14 @@
 /** `--stage` takes effect before a command's first request. */
-import { expect, test, vi } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { runCli } from '../support/cli.ts';
 import { ENDPOINT, fakeStage, xml } from './fake-account.ts';
+
+beforeEach(() => {
+  vi.stubEnv('AWS_PROFILE', undefined);
+  vi.stubEnv('AWS_ACCESS_KEY_ID', 'a');
+  vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'b');
+  vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
+});
 
 test.each([
   'groups delete orders billing',
@@ -17,10 +24,6 @@ test.each([
   'trace orders --key ada',
   'copy orders copies',
 ])('%s sends every request to its stage, not to VARVE_URL', async (command) => {
-  vi.stubEnv('AWS_PROFILE', undefined);
-  vi.stubEnv('AWS_ACCESS_KEY_ID', 'a');
-  vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'b');
-  vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
   const origins = new Set<string>();
   fakeStage((action, _, { url }) => {
     if (action === 'GetCallerIdentity') return xml({ Account: '123456789012' });
@@ -41,4 +44,29 @@ test('deploy warns that --url does not choose where it deploys', async () => {
     code: 0,
     err: expect.stringMatching(/--url.*AWS_ENDPOINT_URL/),
   });
+});
+
+test.for([
+  ['streams purge orders --stage prod', 'stage prod in us-east-1'],
+  ['queues delete jobs --stage prod --region eu-west-1', 'stage prod in eu-west-1'],
+  ['consumers seek orders audit 0', ENDPOINT],
+  ['streams purge orders --token secret', ENDPOINT],
+])('the question of "%s" names %s, and no credential', async ([command, target]) => {
+  fakeStage((action) =>
+    action === 'GetCallerIdentity'
+      ? xml({ Account: '123456789012' })
+      : { FunctionUrl: ENDPOINT, AuthType: 'NONE' },
+  );
+  const url = `${ENDPOINT.replace('//', '//ada:secret@')}?token=secret`;
+
+  const { code, out, err } = await runCli(command, {
+    env: { AWS_ENDPOINT_URL: ENDPOINT, VARVE_URL: url },
+    isTTY: true,
+    isInputTTY: true,
+    input: ['n\n'],
+  });
+
+  expect([code, out]).toEqual([1, '']);
+  expect(err).toContain(`On ${target}: `);
+  expect(err).not.toMatch(/secret|ada|AWS_REGION/);
 });

@@ -47,5 +47,8 @@ test.for([
 
     expect(region ?? 'us-east-1').toBe(expected);
     expect(err.includes('using varve-prod in eu-west-1')).toBe(expected === 'eu-west-1');
+    expect(err.includes('using varve-prod in us-east-1, although AWS_REGION is eu-west-1')).toBe(
+      expected === 'us-east-1',
+    );
   },
 );

@@ -1,4 +1,5 @@
 /** `varve token` produces settings and tokens that the verifier accepts. */
+import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { run } from '../../lib/cli/program.ts';
@@ -55,4 +56,13 @@ test.each([
     stdout: '',
     stderr: expect.stringContaining(message),
   });
+});
+
+test('serve warns that --token protects nothing', () => {
+  // The invalid port ends the server before it opens anything.
+  const args = ['lib/cli/varve.ts', 'serve', '--token', 'hunter2', '--port', 'none'];
+  const { stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+
+  expect(stderr).toMatch(/serve ignores --token.*protects nothing/);
+  expect(stderr).not.toContain('hunter2');
 });

@@ -49,6 +49,7 @@ export function addPrograms(program: Command, context: Context): void {
       .action(async (_, command: Command) => {
         if (options.url)
           throw new UsageError(`${name} opens the store directly; use --data instead of --url`);
+        if (name === 'serve') warnOfToken(context, name);
         const args = [...(usage === BACKUP_USAGE ? [name] : []), ...json(), ...command.args];
         await (HAS_NODE_24 ? runHere(file, args) : runOnNode24(file, args));
       });
@@ -58,6 +59,7 @@ export function addPrograms(program: Command, context: Context): void {
     .configureHelp({ formatHelp: () => LOCAL_USAGE })
     .action((_, { args }: Command) => {
       if (options.url) throw new UsageError('local starts a service; use --port instead of --url');
+      warnOfToken(context, 'local');
       return (HAS_NODE_24 ? runHere : runOnNode24)('../../../scripts/local/local.ts', args);
     });
 
@@ -91,6 +93,13 @@ export function addPrograms(program: Command, context: Context): void {
         ...args,
       ]);
     });
+}
+
+function warnOfToken(context: Context, command: string): void {
+  if (context.options.token === undefined) return;
+  context.warn(
+    `warning: ${command} ignores --token, which is for clients and protects nothing here; to require a login, see varve users --help or varve token --help`,
+  );
 }
 
 async function runHere(file: string, args: readonly string[]): Promise<void> {

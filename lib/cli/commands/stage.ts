@@ -77,12 +77,19 @@ async function useStage(program: Command, command: Command, context: Context): P
       `${stage.name} has no URL in ${stage.account.region}; check --stage and --region`,
     );
   program.setOptionValue('url', found.url);
+  context.stage = { name, region: stage.account.region };
   // The host name of an emulator does not show that it needs a signature.
   if (found.isSigned && !context.token) program.setOptionValue('sign', 'lambda');
 }
 
-/** The default region comes before `AWS_REGION`, because scripts rely on it. Not for deploying or removing. */
 async function findStage(context: Context, name: string, region?: string): Promise<Stage> {
+  const stage = await searchRegions(context, name, region);
+  context.noteRegion(stage.name, stage.account.region);
+  return stage;
+}
+
+/** The default region comes before `AWS_REGION`, because scripts rely on it. Not for deploying or removing. */
+async function searchRegions(context: Context, name: string, region?: string): Promise<Stage> {
   const stage = await openStage(context, { stage: name, region: region ?? DEFAULT_REGION });
   const fallback = context.host.env['AWS_REGION'] || DEFAULT_REGION;
   if (region !== undefined || fallback === DEFAULT_REGION) return stage;
@@ -153,8 +160,9 @@ async function qualify(
     );
   requireConsent(context, yes, left ? 'remove' : 'create');
   const stage = await openStage(context, { stage: name, region });
+  context.noteRegion(stage.name, region);
   if (!left) return (await import('../qualify/qualify.ts')).qualify(context, stage, options);
-  await context.confirm(`Remove ${stage.name} with its data?`, yes);
+  await context.ask(`Remove ${stage.name} in ${region} with its data?`, yes);
   await (await import('../qualify/disposable-stage.ts')).deleteStage(stage);
   await context.print({ removed: stage.name }, `${region} has nothing left of ${stage.name}`);
 }
@@ -163,10 +171,11 @@ async function remove(context: Context, options: StageOptions): Promise<void> {
   requireConsent(context, options.yes, 'remove');
   const stage = await openStage(context, options);
   const { name, bucket, accountId } = stage;
+  context.noteRegion(name, options.region);
   const { removeStage } = await import('../stage/remove-stage.ts');
   await removeStage(stage, async (warning) => {
     if (warning) context.warn(warning);
-    await context.confirm(
+    await context.ask(
       `Remove ${name} with its functions, URL and logs from account ${accountId} in ${options.region}? Its data stays.`,
       options.yes,
     );

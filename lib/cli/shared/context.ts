@@ -29,6 +29,8 @@ const FIRST_CONTACT_ATTEMPTS = 3;
 export class Context {
   readonly host: Host;
   readonly options: GlobalOptions;
+  /** Set if `--stage` has supplied the URL. */
+  stage: { readonly name: string; readonly region: string } | undefined;
   readonly #warned = new Set<string>();
   #client: Client | undefined;
   #signedFetch: Promise<typeof fetch> | undefined;
@@ -44,6 +46,12 @@ export class Context {
     if (!this.token) return parseAddress(url, sign, this.host.env);
     if (sign) throw new UsageError('--token and --sign both set the Authorization header; use one');
     return { ...parseAddress(url), service: undefined };
+  }
+
+  /** Where the command acts. It never contains a credential. */
+  get target(): string {
+    const { stage } = this;
+    return stage ? `stage ${stage.name} in ${stage.region}` : this.address.url;
   }
 
   get token(): string | undefined {
@@ -81,6 +89,13 @@ export class Context {
     this.host.stderr.write(`varve: ${printable(message)}\n`);
   }
 
+  /** Other AWS tools in the same shell act in `AWS_REGION`. */
+  noteRegion(stack: string, region: string): void {
+    const expected = this.host.env['AWS_REGION'];
+    if (expected && expected !== region)
+      this.warn(`using ${stack} in ${region}, although AWS_REGION is ${expected}`);
+  }
+
   /** Prints the result as JSON, or else as the summary or a list of its fields. */
   print(result: object, summary?: string): Promise<void> {
     if (this.options.json) return this.write(`${JSON.stringify(result)}\n`);
@@ -111,8 +126,13 @@ export class Context {
     return this.list(counted, columns);
   }
 
-  /** Asks only on a terminal, so scripts are never blocked. */
-  async confirm(question: string, yes: boolean | undefined): Promise<void> {
+  /** Asks about a change through the API, and names the target. */
+  confirm(question: string, yes: boolean | undefined): Promise<void> {
+    return this.ask(`On ${this.target}: ${question}`, yes);
+  }
+
+  /** The question must say where the command acts. Asks only on a terminal, so scripts are never blocked. */
+  async ask(question: string, yes: boolean | undefined): Promise<void> {
     const { stdin: input, stderr: output } = this.host;
     if (yes || !input.isTTY || !output.isTTY) return;
     const prompt = createInterface({ input, output });
