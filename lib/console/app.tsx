@@ -25,6 +25,7 @@ import {
   refresh,
   signIn,
   signOut,
+  TARGET,
 } from './shared/session.ts';
 import { StreamView } from './streams/stream.tsx';
 import { SuperStreams, SuperStreamView } from './streams/super-streams.tsx';
@@ -103,6 +104,9 @@ function App(): VNode {
   return (
     <>
       <header>
+        <p class="target">
+          Connected to <b>{TARGET}</b>
+        </p>
         <a class="brand" href="#/">
           Varve
         </a>

@@ -32,6 +32,7 @@ async function serve(context: Context, port: number): Promise<void> {
   // Reports a wrong address or missing credentials in the terminal.
   await context.client.service.whoami();
   const page = await loadConsolePage();
+  const html = withTarget(gunzipSync(page.gzipped).toString(), context.target);
   const prefix = `/${randomBytes(16).toString('hex')}`;
   const server = createServer((request, response) => {
     const { url = '' } = request;
@@ -41,7 +42,7 @@ async function serve(context: Context, port: number): Promise<void> {
       response
         .writeHead(403, { 'content-type': 'text/plain' })
         .end('Open the full address that "varve console" printed.\n');
-    else if (path === '/') response.writeHead(200, page.headers).end(gunzipSync(page.gzipped));
+    else if (path === '/') response.writeHead(200, page.headers).end(html);
     else forward(context, path, { request, response }).catch((error) => fail(response, error));
   });
   await once(server.listen(port, '127.0.0.1'), 'listening');
@@ -50,6 +51,12 @@ async function serve(context: Context, port: number): Promise<void> {
   await context.print({ url }, `Console for ${context.address.url}: ${url}`);
   await stopped;
   server.close().closeAllConnections();
+}
+
+/** The page's own address is on loopback for every service, so it does not show where the console acts. */
+function withTarget(html: string, target: string): string {
+  const tag = `<meta name="varve-target" content="${encodeURIComponent(target)}">`;
+  return html.replace('<title>', `${tag}\n<title>`);
 }
 
 async function forward(

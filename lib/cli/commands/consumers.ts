@@ -1,6 +1,7 @@
 /** `varve consumers`: stored offsets. */
 import type { Command } from 'commander';
 import { optional } from '../../health/loading.ts';
+import { seekOffset } from '../../health/seek-offset.ts';
 import {
   commandGroup,
   deleteCommand,
@@ -37,12 +38,7 @@ export function addConsumers(program: Command, context: Context): void {
     .alias('set')
     .description('store the next offset to read')
     .action(async (...[stream, name, text, { yes }]) => {
-      const from = position(text);
-      // Resolving would silently clamp an offset past the tail.
-      const next =
-        typeof from === 'number' && from >= 0
-          ? from
-          : await context.client.stream(stream).resolve(from);
+      const next = await seekOffset(context.client.stream(stream), position(text));
       await context.confirm(`Move consumer ${name} to offset ${next}?`, yes);
       const previous = (await optional(consumer(stream, name).get())) ?? null;
       await context.print({ next: await consumer(stream, name).set(next), previous });

@@ -10,7 +10,7 @@ import { CreateGroup, EditGroup, groupOf, type Parent } from '../editing/resourc
 import { Findings } from '../health/findings.tsx';
 import { forgetSamples } from '../health/history.ts';
 import { position } from '../shared/format.ts';
-import { Action, Input } from '../shared/forms.tsx';
+import { Action, Input, PositionInput } from '../shared/forms.tsx';
 import { Await, Badge, Card, Fields, Heading, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
@@ -190,12 +190,7 @@ function Actions({
           The group skips messages before this position and receives later ones again. Their failure
           history is erased, and open claims become invalid.
         </p>
-        <Input
-          label="Offset or time"
-          name="from"
-          placeholder="120, first, next, 15m or 2026-01-31 09:00"
-          required
-        />
+        <PositionInput />
       </Action>
     </>
   );

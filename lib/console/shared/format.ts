@@ -74,3 +74,8 @@ export function indentJson(text: string): string {
     return token === ':' ? ': ' : token.trim();
   });
 }
+
+/** Decodes JSON's escapes, such as `\u00fc` and `\/`, wherever they are in the text. */
+export function withoutJsonEscapes(text: string): string {
+  return text.replace(/\\(?:u[\da-fA-F]{4}|["\\/bfnrt])/g, (one) => JSON.parse(`"${one}"`));
+}

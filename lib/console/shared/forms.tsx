@@ -5,7 +5,7 @@ import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hoo
 import { withoutHttpAdvice } from '../../health/loading.ts';
 import { asFields } from '../../wire/fields.ts';
 import { Problem } from './layout.tsx';
-import { events, refresh } from './session.ts';
+import { events, refresh, TARGET } from './session.ts';
 
 export type Values = Record<string, string>;
 
@@ -125,6 +125,18 @@ export function Input({
   );
 }
 
+/** The position of a seek, as the value `from`. */
+export function PositionInput(): VNode {
+  return (
+    <Input
+      label="Offset or time"
+      name="from"
+      placeholder="120, first, next, 15m or 2026-01-31 09:00"
+      required
+    />
+  );
+}
+
 interface ActionProps {
   label: string;
   title: string;
@@ -175,6 +187,9 @@ function Dialog({
   };
   return (
     <dialog ref={dialog} aria-label={title} onClose={onClose}>
+      <p class="target">
+        On <b>{TARGET}</b>
+      </p>
       <h2>{title}</h2>
       <Form submit={submit}>
         {children}

@@ -5,7 +5,7 @@ import { useMemo } from 'preact/hooks';
 import type { Delivery, Message } from '../../client/connect.ts';
 import { describeTrace, errorText } from '../../health/diagnosis.ts';
 import { bytes, count } from '../../health/units.ts';
-import { indentJson, time } from './format.ts';
+import { indentJson, time, withoutJsonEscapes } from './format.ts';
 import { Await, Fields, Scroll, Table } from './layout.tsx';
 import { usePoll } from './polling.ts';
 import { client } from './session.ts';
@@ -44,10 +44,12 @@ function highlighted(text: string): (VNode | string)[] {
   return parts.map((part, at) => (at % 2 === 1 ? <b key={at}>{part}</b> : part));
 }
 
-/** Ignores case. Searches the key, the headers and the whole body. */
+/** Ignores case. Searches the key, the headers and the whole body, as written and with JSON escapes decoded. */
 export function contains(message: Message, text: string): boolean {
   const parts = [message.key ?? '', message.headersText, decode(message, message.body, false)];
-  return parts.some((part) => part?.toLowerCase().includes(text.toLowerCase()));
+  const wanted = text.toLowerCase();
+  const matches = (part: string): boolean => part.toLowerCase().includes(wanted);
+  return parts.some((part = '') => matches(part) || matches(withoutJsonEscapes(part)));
 }
 
 export function Code({ title, text }: { title: string; text: string }): VNode {

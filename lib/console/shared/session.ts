@@ -4,6 +4,10 @@ import { type Client, type ConnectOptions, connect } from '../../client/connect.
 export const BASE_URL = location.origin + location.pathname.replace(/\/$/, '');
 const STORAGE_KEY = `varve credentials ${BASE_URL}`;
 
+const targetTag = document.querySelector<HTMLMetaElement>('meta[name="varve-target"]');
+/** Where changes take effect. `varve console` names the stage or URL that it forwards to. */
+export const TARGET = targetTag ? decodeURIComponent(targetTag.content) : BASE_URL;
+
 type Credentials = Pick<ConnectOptions, 'token' | 'username' | 'password'>;
 
 export const credentials: Credentials | null = JSON.parse(

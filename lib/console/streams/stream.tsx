@@ -14,6 +14,7 @@ import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
 import { EffectiveSettings } from '../shared/settings.tsx';
 import { Messages } from './messages.tsx';
+import { SeekConsumer } from './seek-consumer.tsx';
 import { Segments } from './segments.tsx';
 import { loadPast, loadStream, READERS_MAX, type StreamStatus, withPast } from './stream-status.ts';
 
@@ -104,6 +105,11 @@ function Readers({ info, groups, consumers, samples }: StreamStatus): VNode {
             ],
             ['Lag', ({ lag }) => count(lag.messages), 'number'],
             ['Updated', ({ updated_at }) => time(updated_at), 'number'],
+            [
+              'Action',
+              ({ name, next }) => <SeekConsumer stream={info.name} name={name} next={next} />,
+              'number',
+            ],
           ]}
         />
       </Card>

@@ -1,0 +1,31 @@
+/** Moves a consumer's stored offset. */
+import type { VNode } from 'preact';
+import { seekOffset } from '../../health/seek-offset.ts';
+import { position } from '../shared/format.ts';
+import { Action, PositionInput, type Values } from '../shared/forms.tsx';
+import { client } from '../shared/session.ts';
+
+export function SeekConsumer({
+  stream,
+  name,
+  next,
+}: {
+  stream: string;
+  name: string;
+  next: number;
+}): VNode {
+  const seek = async ({ from = '' }: Values): Promise<string> => {
+    const offset = await seekOffset(client.stream(stream), position(from));
+    const stored = await client.consumer({ stream, name }).set(offset);
+    return `Moved ${name} to offset ${stored}.`;
+  };
+  return (
+    <Action label="Seek" tone="danger" title={`Move consumer ${name}?`} run={seek}>
+      <p>
+        Its next offset in {stream} is {next}. An earlier position repeats messages, and a later one
+        skips them. Stop its reader before you move it forward.
+      </p>
+      <PositionInput />
+    </Action>
+  );
+}

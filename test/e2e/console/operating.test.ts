@@ -1,0 +1,81 @@
+/** What an operator sees before a change, and the changes to offsets and delayed messages. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { expect, onTestFinished } from 'vitest';
+import { act, audit, press, region, test, textOf } from './browser.ts';
+
+test('the header and a dialog name the service, also through varve console', async ({
+  page,
+  url,
+  varve,
+}) => {
+  await varve.stream('orders').publish({ text: 'a' }, { create: true });
+  const login = url.replace('//', '//guest:guest@');
+  const proxy = spawn(process.execPath, ['lib/cli/varve.ts', 'console', '--json', '--url', login]);
+  onTestFinished(() => void proxy.kill());
+
+  for (const address of [`${url}/`, JSON.parse(await once(proxy.stdout, 'data')).url]) {
+    await page.goto(`${address}#/streams/orders/settings`);
+    await textOf(page.getByRole('banner')).toContain(`Connected to ${url}\n`);
+    await press(page, 'Purge');
+    await textOf(page.getByRole('dialog')).toContain(`On ${url}\n`);
+  }
+});
+
+test('rewinds a consumer with its warning, and refuses an offset past the end', async ({
+  page,
+  url,
+  varve,
+}) => {
+  await varve.stream('orders').publish([{ text: 'a' }, { text: 'b' }], { create: true });
+  const consumer = varve.consumer({ stream: 'orders', name: 'audit' });
+  await consumer.ack(1);
+  await page.goto(`${url}/#/streams/orders/readers`);
+
+  await act(page, 'Seek', { 'Offset or time': 'first' });
+  await textOf(page.locator('.toast')).toMatch(/Moved audit to offset 0.*overwrite this rewind/);
+  await textOf(region(page, 'Consumers')).toMatch(/audit\s+0\s+2/);
+  await audit(page, 'consumers');
+
+  await act(page, 'Seek', { 'Offset or time': '99' });
+  await textOf(page.getByRole('alert')).toContain('99');
+  expect(await consumer.get()).toBe(0);
+});
+
+test('shows the key and body of a delayed message before it is cancelled', async ({
+  page,
+  url,
+  varve,
+}) => {
+  await varve.stream('orders').declare();
+  await varve.stream('orders').publish([
+    { key: 'ada', text: '<b>remind</b>', delayMs: 3_600_000 },
+    { key: 'bob', text: 'later', delayMs: 7_200_000 },
+  ]);
+  await page.goto(`${url}/#/delayed`);
+
+  await press(page, 'Cancel message');
+  await textOf(page.getByRole('dialog')).toMatch(/Key\s+ada.*<b>remind<\/b>/s);
+  await audit(page, 'cancel-delayed');
+  await press(page.getByRole('dialog'), 'Cancel message');
+
+  await expect.poll(() => page.locator('.lane span').count()).toBe(1);
+  const [left] = await Array.fromAsync(varve.delayed.list());
+  expect(await varve.delayed.getMessage(left.id)).toMatchObject({ key: 'bob' });
+});
+
+test('finds text that was published with JSON escapes', async ({ page, url, varve }) => {
+  const bodies = {
+    escaped: String.raw`{"name": "M\u00DCller \ud83d\ude00 a\/b"}`,
+    backslash: String.raw`{"name": "M\\u00fcller \ud83d\ude00 a\/b"}`,
+  };
+  await varve.stream('people').publish(
+    Object.entries(bodies).map(([key, text]) => ({ key, text, contentType: 'application/json' })),
+    { create: true },
+  );
+
+  await page.goto(`${url}/#/streams/people?text=${encodeURIComponent('müller 😀 a/b')}`);
+
+  await textOf(page.getByRole('table')).toContain('escaped');
+  await textOf(page.getByRole('table')).not.toContain('backslash');
+});
