@@ -1,4 +1,5 @@
 /** Renders the OpenAPI document as docs/reference/http.md. */
+import { defaultOf } from '../../lib/http/openapi/body-schema.ts';
 
 const nameOf = ({ $ref }) => $ref.split('/').at(-1);
 const code = (value) => `\`${typeof value === 'string' && value ? value : JSON.stringify(value)}\``;
@@ -31,7 +32,8 @@ function typesOf(schema) {
 const typeOf = (schema) => [...new Set(typesOf(schema))].join(' or ');
 
 function fieldRow({ name, required, schema, description = '' }) {
-  const preset = schema?.default === undefined ? '' : ` Default: ${code(schema.default)}.`;
+  const value = defaultOf(schema ?? {});
+  const preset = value === undefined ? '' : ` Default: ${code(value)}.`;
   return [required ? `**${code(name)}**` : code(name), typeOf(schema), description + preset];
 }
 

@@ -8,6 +8,8 @@ export interface Schema {
   readonly anyOf?: readonly Schema[];
   readonly enum?: readonly string[];
   readonly const?: unknown;
+  readonly 'x-default'?: unknown;
+  /** Instead of `x-default`, from a service before 0.7.0. */
   readonly default?: unknown;
   readonly description?: string;
   readonly minLength?: number;
@@ -57,12 +59,13 @@ export function fieldsOf({ properties = {}, required = [] }: Schema, prefix = ''
       first.type === 'array' && 'Separate values with commas.',
       first.type === 'object' && 'A JSON object.',
     ];
+    const fallback = schema['x-default'] ?? schema.default;
     return {
       name: prefix + key,
       description: notes.filter(Boolean).join(' '),
       types,
       choices: choicesOf(forms),
-      fallback: schema.default === '' ? '' : textOf(schema.default),
+      fallback: fallback === '' ? '' : textOf(fallback),
       isRequired: prefix === '' && required.includes(key),
     };
   });

@@ -10,6 +10,7 @@ import type {
   ResponseObject,
 } from './api-document.ts';
 import { API_INFO, TAGS } from './api-info.ts';
+import { bodySchema } from './body-schema.ts';
 import { curlSample } from './curl-sample.ts';
 import { convertSchemas, type JsonSchemas } from './json-schemas.ts';
 import {
@@ -62,7 +63,9 @@ export function buildDocument(routes: readonly DescribedRoute[]): ApiDocument {
       parameters: SHARED_PARAMETERS,
       headers: describeHeaders(schemas),
       responses: sharedResponses(),
-      schemas: schemas.components,
+      schemas: Object.fromEntries(
+        Object.entries(schemas.components).map(([name, schema]) => [name, bodySchema(schema)]),
+      ),
     },
   };
 }
@@ -135,7 +138,10 @@ function describeContent(
   schemas: JsonSchemas,
 ): ContentMap {
   const described = Object.entries(content).map(([type, { schema, example }]) => {
-    const value = { schema: schemas.of(schema()), ...(example !== undefined && { example }) };
+    const value = {
+      schema: bodySchema(schemas.of(schema())),
+      ...(example !== undefined && { example }),
+    };
     return [type, value] as const;
   });
   return Object.fromEntries(described);

@@ -5,7 +5,8 @@ import type { HeaderObject } from './api-document.ts';
 import type { JsonSchemas } from './json-schemas.ts';
 
 const OFFSET = { type: 'integer', minimum: 0 } as const;
-const JSON_TEXT = { type: 'string', contentMediaType: 'application/json' } as const;
+/** With `contentMediaType`, a client from oapi-codegen fails to parse the response (SPEC IN22). */
+const JSON_TEXT = { type: 'string' } as const;
 
 export const HEADER_SCHEMAS: readonly (() => z.ZodType)[] = [gap, resolved];
 

@@ -6,6 +6,7 @@ import type {
   JsonSchema,
   Parameter,
 } from '../openapi/api-document.ts';
+import { defaultOf } from '../openapi/body-schema.ts';
 import { type Html, html, inline } from './html.ts';
 import { typeText } from './schema-text.ts';
 
@@ -59,8 +60,9 @@ function row({ name, description, schema }: Row, mark: string | undefined): Html
 }
 
 function defaultText(schema: JsonSchema): Html | undefined {
-  if (schema.default === undefined) return undefined;
-  const text = typeof schema.default === 'string' ? schema.default : JSON.stringify(schema.default);
+  const value = defaultOf(schema);
+  if (value === undefined) return undefined;
+  const text = typeof value === 'string' ? value : JSON.stringify(value);
   return html` <span class="default">Default: <code>${text}</code>.</span>`;
 }
 

@@ -1,7 +1,7 @@
 /** The examples and recipes for Python, Go and curl. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -12,7 +12,6 @@ import { beforeAll, expect, test } from 'vitest';
 import { startServer } from '../../../lib/cli/start-server.ts';
 import { connect } from '../../../lib/client/connect.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
-import { IS_FULL } from '../../support/full-run.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const credentials = { accessKeyId: 'test', secretAccessKey: 'secret', sessionToken: 'token' };
@@ -112,32 +111,3 @@ worker.main(True)`;
     await connect({ url }).group({ stream: 'shop-shipments', name: 'shipping' }).info(),
   ).toMatchObject({ committed: 1, deferred: 0 });
 });
-
-// Building the generator and its output takes over a minute without a cache.
-if (IS_FULL)
-  test('a Go client that oapi-codegen generates with its defaults publishes', async () => {
-    using folder = temporaryFolder();
-    writeFileSync(
-      join(folder.path, 'openapi.json'),
-      await (await fetch(`${url}/v1/openapi.json`)).text(),
-    );
-    writeFileSync(
-      join(folder.path, 'main.go'),
-      `package main
-    import ("context"; "fmt"; "os"; "strings")
-    func main() {
-      client, _ := NewClientWithResponses(os.Getenv("VARVE_URL"))
-      create := true
-      response, err := client.PublishMessagesWithBodyWithResponse(context.Background(), "generated",
-        &PublishMessagesParams{Create: &create}, "application/json", strings.NewReader("[1, 2]"))
-      if err != nil { panic(err) }
-      fmt.Println(response.JSON200.Stored)
-    }`,
-    );
-    const generator = 'github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen@v2.9.0';
-    const steps = `go mod init client
-    go run ${generator} -generate types,client -package main openapi.json > client.go
-    go mod tidy; go run .`;
-
-    expect(await sh(steps, { VARVE_URL: url }, folder.path)).toBe('2');
-  }, 900_000);

@@ -1,6 +1,7 @@
-/** Generated clients send every documented default, so doing that must equal omitting them. */
+/** Sending every documented default must equal omitting them. Generated clients send those of a query. */
 import { expect, test } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
+import { defaultOf } from '../../../lib/http/openapi/body-schema.ts';
 import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
 import { pathTemplate } from '../../../lib/http/openapi/parameters.ts';
 import { document } from '../../support/http/described-answer.ts';
@@ -11,8 +12,8 @@ const resolve = (schema) =>
 const defaultsOf = (entries) =>
   Object.fromEntries(
     entries
-      .filter(([, schema]) => 'default' in schema)
-      .map(([name, schema]) => [name, schema.default]),
+      .filter(([, schema]) => defaultOf(schema) !== undefined)
+      .map(([name, schema]) => [name, defaultOf(schema)]),
   );
 
 /** Inputs that change what omitting another field means. */

@@ -25,10 +25,11 @@ export function schemaFaults(schema: unknown, value: unknown, place: Place): rea
 const ANNOTATIONS = new Set([
   'description',
   'default',
+  'x-default',
+  'x-omitempty',
   'examples',
   'format',
   'contentEncoding',
-  'contentMediaType',
   'contentSchema',
 ]);
 
