@@ -30,7 +30,7 @@ export const CONSUMER_PARAMETERS = {
     .int()
     .optional()
     .describe(
-      'The `generation` of the page that `commit` refers to. If the consumer was rewound since, nothing is stored: the read starts at the stored offset, or with `from` gets 409 `consumer_rewound`.',
+      'The `generation` of the page that `commit` refers to. If the consumer was rewound since, nothing is stored: the read starts at the stored offset with the warning `commit_ignored`, or with `from` gets 409 `consumer_rewound`.',
     ),
   track: z.boolean().optional().meta({
     description: 'Prefers the stored offset, so that `from` applies only to the first read.',

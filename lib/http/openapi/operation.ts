@@ -82,6 +82,7 @@ export type ResponseHeader =
   | 'Varve-First?'
   | 'Varve-Tail?'
   | 'Varve-Up-To-Date?'
+  | 'Varve-Until-Reached?'
   | 'Varve-Gap?'
   | 'Varve-Ahead?'
   | 'Varve-Generation?'

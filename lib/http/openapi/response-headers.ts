@@ -58,6 +58,7 @@ export function describeHeaders(schemas: JsonSchemas): { readonly [name: string]
     'Varve-Up-To-Date': unlessImmutable('Whether the response reaches the tail.', {
       type: 'boolean',
     }),
+    'Varve-Until-Reached': flag('The page is the last one before `until`, so stop reading.'),
     'Varve-Gap': {
       description: 'Requested messages that are no longer retained, as JSON.',
       required: false,
@@ -79,10 +80,11 @@ export function describeHeaders(schemas: JsonSchemas): { readonly [name: string]
       required: false,
       schema: JSON_TEXT,
     },
-    'Varve-Clamped': {
-      description: 'The requested offset was past the tail.',
-      required: false,
-      schema: { type: 'string', const: 'true' },
-    },
+    'Varve-Clamped': flag('The requested offset was past the tail.'),
   };
+}
+
+/** A header that is either `true` or absent. */
+function flag(description: string): HeaderObject {
+  return { description, required: false, schema: { type: 'string', const: 'true' } };
 }

@@ -64,6 +64,10 @@ export const messagePage = lazy(() =>
       first: offsetValue('The first retained offset.').optional(),
       tail: offsetValue('The offset of the next message to be published.').optional(),
       up_to_date: z.boolean().optional().describe('Whether the page reaches the tail.'),
+      until_reached: z
+        .literal(true)
+        .optional()
+        .describe('The page is the last one before `until`, so stop reading.'),
       generation: z
         .int()
         .optional()
@@ -123,6 +127,7 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
       'Varve-First?',
       'Varve-Tail?',
       'Varve-Up-To-Date?',
+      'Varve-Until-Reached?',
       'Varve-Gap?',
       'Varve-Clamped?',
       'Varve-Ahead?',
@@ -145,6 +150,7 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
       'Varve-Source-Id',
       'Varve-Resolved',
       'Varve-Up-To-Date?',
+      'Varve-Until-Reached?',
       'Varve-Gap?',
       'Varve-Warnings?',
     ],

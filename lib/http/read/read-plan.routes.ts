@@ -67,13 +67,19 @@ export const readPlanRoute = defineRoute({
   example: { body: '{"from":"first"}' },
   async handle({ principal, components, request, params: { stream }, body }) {
     authorizeView(principal, stream, body);
-    const { gap, streamId, objects, expiresMs, timeOutside, ...rest } = await planRead(components, {
-      stream,
-      principal,
-      ...startRequest(body),
-      bytesMax: body.max_bytes ?? PLAN_BYTES_DEFAULT,
+    const { gap, streamId, objects, expiresMs, timeOutside, isCommitIgnored, ...rest } =
+      await planRead(components, {
+        stream,
+        principal,
+        ...startRequest(body),
+        bytesMax: body.max_bytes ?? PLAN_BYTES_DEFAULT,
+      });
+    checkStart(request.warnings, body, {
+      ...rest,
+      timeOutside,
+      isCommitIgnored,
+      ...(gap && { gap }),
     });
-    checkStart(request.warnings, body, { ...rest, timeOutside, ...(gap && { gap }) });
     return {
       ...rest,
       ...(gap && { gap: serializeGap(gap) }),

@@ -86,6 +86,7 @@ export async function followStream(
     ...(start.rollback && { rollback: start.rollback }),
     ...(state.restores && { restores: state.restores }),
     timeOutside: start.timeOutside,
+    isCommitIgnored: start.isCommitIgnored,
     first: state.first,
     tail: state.next,
     ...reach(start.offset, state.next, request),

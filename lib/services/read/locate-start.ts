@@ -27,6 +27,8 @@ export interface LocatedStart extends Start {
   readonly resolved: { readonly from: string; readonly offset: Offset; readonly why: string };
   /** The consumer's generation, if the read asked for its stored offset (SPEC C8). */
   readonly generation?: number | undefined;
+  /** The commit was from before a rewind, and was not stored (SPEC C13). */
+  readonly isCommitIgnored?: boolean | undefined;
   /** Set if the position or the commit was taken back to a restore point. */
   readonly rollback?: Rollback | undefined;
 }

@@ -26,6 +26,7 @@ export interface ReadPlan {
   readonly gap?: Gap;
   readonly clamped?: true;
   readonly timeOutside?: LocatedStart['timeOutside'];
+  readonly isCommitIgnored?: LocatedStart['isCommitIgnored'];
   readonly first: Offset;
   readonly tail: Offset;
   /** The start of the next plan. */
@@ -55,6 +56,7 @@ export async function planRead(
     ...(start.gap && { gap: start.gap }),
     ...(start.clamped && { clamped: true }),
     timeOutside: start.timeOutside,
+    isCommitIgnored: start.isCommitIgnored,
     first,
     // The last object can include messages that arrived during the request.
     tail: offset(Math.max(next, tail)),

@@ -10,13 +10,14 @@ export interface OffsetRequest extends ReaderRequest {
 export async function resolveOffset(components: Components, request: OffsetRequest) {
   const loaded = await loadStream(components, request.stream, request.ifStreamId);
   const { state, start } = await startReader(components, loaded, request);
-  const { resolved, gap, clamped, timeOutside } = start;
+  const { resolved, gap, clamped, timeOutside, isCommitIgnored } = start;
   const { first, next, streamId } = state;
   return {
     resolved,
     ...(gap && { gap }),
     ...(clamped && { clamped }),
     timeOutside,
+    isCommitIgnored,
     first,
     next,
     streamId,

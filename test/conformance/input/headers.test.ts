@@ -168,3 +168,22 @@ test.for([
   );
   expect(await read()).toMatchObject(Array(count).fill({ key: 'k', routing_key: 'r' }));
 });
+
+test.for([
+  ['Varve-Key', 'key'],
+  ['Varve-Routing-Key', 'routing_key'],
+])('IN20: %s in a publish without %s gets a warning', async ([header, parameter], { api }) => {
+  const { call, publish, exchange } = steps(api);
+  const route = await exchange({ type: 'fanout' });
+  await call('PUT /v1/queues/q');
+  const headers = { [header]: 'ada' };
+
+  for (const response of [
+    await call('POST /v1/queues/q/messages', 'a', headers),
+    await publish('a', headers),
+    await route('a', headers),
+  ])
+    expect(warned(response)).toEqual([`header_ignored ${header}`]);
+  const withParameter = await call(`POST /v1/queues/q/messages?${parameter}=ada`, 'a', headers);
+  expect(warned(withParameter)).toEqual([]);
+});
