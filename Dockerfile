@@ -21,7 +21,8 @@ COPY scripts/container.ts scripts/
 COPY --from=console /varve/console-page.ts lib/
 RUN install -d -o node -m 700 /data
 VOLUME /data
-USER node
+# The user node, as a number, which Kubernetes needs for runAsNonRoot.
+USER 1000
 EXPOSE 4600 5672 1883 5552
 HEALTHCHECK --interval=10s --timeout=3s CMD ["node", "scripts/container.ts", "health"]
 # On SIGTERM, the server finishes its in-flight requests.

@@ -10,6 +10,10 @@ import { SERVER_FLAGS } from '../lib/config/flags.ts';
 /** Passes the address to the health check, which gets the container's variables but not its arguments. */
 const ADDRESS_FILE = env['VARVE_ADDRESS_FILE'] ?? '';
 
+// Kubernetes sets VARVE_PORT=tcp://… for a service named varve, and VARVE_AMQP_PORT for one named varve-amqp.
+for (const [name, value] of Object.entries(env))
+  if (/^VARVE_(?:\w+_)?PORT$/.test(name) && value?.startsWith('tcp://')) delete env[name];
+
 // The server reports wrong arguments.
 const { values: flags } = parseArgs({ options: SERVER_FLAGS, strict: false });
 const setting = (name: string) =>
