@@ -5,7 +5,7 @@
  */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { type OpenedAudit, openAwsAudit } from './aws/open-audit.ts';
+import { type AwsAuditOptions, type OpenedAudit, openAwsAudit } from './aws/open-audit.ts';
 import { AUDIT_FLAGS, AUDIT_USAGE } from './config/flags.ts';
 import { parseStore, type StoreConfig } from './config/store-config.ts';
 import { parseInstant } from './core/log/instant.ts';
@@ -26,6 +26,7 @@ async function main(): Promise<number> {
     values: {
       repair = false,
       'restore-point': point,
+      'take-over': mustTakeOver = false,
       replaces = [],
       help,
       json = false,
@@ -42,12 +43,12 @@ async function main(): Promise<number> {
   if ((values.table || values.bucket) && !values.store && parsed.store.kind !== 'aws')
     throw new Error('--table and --bucket need --store aws');
   const clock = createSystemClock();
-  if (point !== undefined && !(repair && parsed.store.kind === 'aws'))
-    throw new Error('--restore-point needs --repair and --store aws');
+  if (mustTakeOver) requireTableRepair('--take-over', repair, parsed.store);
+  if (point !== undefined) requireTableRepair('--restore-point', repair, parsed.store);
   checkReplaced(replaces, parsed.store);
   const pointMs = point === undefined ? undefined : parseRestorePoint(point, clock);
   const output = json ? process.stderr : process.stdout;
-  const { audit, takeOver, close } = openAudit(parsed.store, clock, replaces);
+  const { audit, takeOver, close } = openAudit(parsed.store, clock, { replaces, mustTakeOver });
   try {
     const steps = repair ? audit.repair(pointMs) : ((await takeOver?.()) ?? []);
     for await (const done of steps) output.write(`repaired: ${printable(done)}\n`);
@@ -55,6 +56,10 @@ async function main(): Promise<number> {
   } finally {
     close();
   }
+}
+
+function requireTableRepair(flag: string, isRepair: boolean, store: StoreConfig): void {
+  if (!isRepair || store.kind !== 'aws') throw new Error(`${flag} needs --repair and --store aws`);
 }
 
 function checkReplaced(tables: readonly string[], store: StoreConfig): void {
@@ -66,7 +71,7 @@ function checkReplaced(tables: readonly string[], store: StoreConfig): void {
     );
 }
 
-function openAudit(store: StoreConfig, clock: Clock, replaces: readonly string[]): OpenedAudit {
+function openAudit(store: StoreConfig, clock: Clock, options: AwsAuditOptions): OpenedAudit {
   if (store.kind === 'embedded') return openFolderAudit(store.data, clock);
   const dependencies = {
     clock,
@@ -74,7 +79,11 @@ function openAudit(store: StoreConfig, clock: Clock, replaces: readonly string[]
     meter: createPrometheusMeter(),
     telemetry: { error: () => {}, warn: () => {} },
   };
-  return openAwsAudit(store, dependencies, { replaces, progress: progressPrinter(clock) });
+  return openAwsAudit(store, dependencies, {
+    ...options,
+    progress: progressPrinter(clock),
+    warn: (text) => process.stderr.write(`warning: ${printable(text)}\n`),
+  });
 }
 
 /** Prints a line only if the last one is some seconds old. */

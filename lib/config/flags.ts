@@ -69,6 +69,7 @@ export const AUDIT_FLAGS = {
   ...STORE_FLAGS,
   repair: toggle('first prepare a restored table or folder, which nothing else may be using'),
   'restore-point': text('time', 'with --repair, bring back the S3 objects deleted since then'),
+  'take-over': toggle('with --repair, wait until the old table is idle, and replace it or fail'),
   replaces: list('table', 'take over the S3 objects from this table, which no longer serves'),
   'skip-damaged': toggle('accept the loss of damaged and missing messages, so that readers go on'),
   json,

@@ -2,9 +2,9 @@
  * The bucket's record that a table was replaced (PROTOCOL R42). The records of a table and its restored copies form a
  * tree, whose root owns their objects. They are not in a table, because a restore would turn them back.
  */
-import { replacementRecordName } from '../../format/object-key.ts';
+import { REPLACED_PREFIX, replacementRecordName } from '../../format/object-key.ts';
 import { decoded } from '../../ports/store-error.ts';
-import type { Objects } from '../shared/objects.ts';
+import { type Objects, objectNames } from '../shared/objects.ts';
 
 export interface ReplacementRecord {
   /** The name of the successor. */
@@ -17,11 +17,6 @@ export interface ReplacementRecord {
 export interface TableIdentity {
   readonly name: string;
   readonly lineage: number | undefined;
-}
-
-/** DynamoDB also accepts a table's ARN. */
-export function plainTableName(nameOrArn: string): string {
-  return nameOrArn.slice(nameOrArn.lastIndexOf('/') + 1);
 }
 
 /** Ignores the record of an earlier table with the same name, which shares no stream with this one. */
@@ -85,4 +80,14 @@ export async function loadSuccessor(
 ): Promise<string | undefined> {
   const { replaced, owner } = await loadSuccession(objects, table);
   return replaced.length === 0 ? undefined : (owner ?? replaced[1]);
+}
+
+/** Whether the table has taken over from another. */
+export async function hasPredecessor(objects: Objects, table: TableIdentity): Promise<boolean> {
+  for await (const objectName of objectNames(objects, REPLACED_PREFIX)) {
+    const name = objectName.slice(REPLACED_PREFIX.length);
+    const record = await loadRecord(objects, { ...table, name });
+    if (record?.by === table.name) return true;
+  }
+  return false;
 }

@@ -58,7 +58,7 @@ export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, bool
   );
   const serving = async () => (await stage.variable('VARVE_TABLE')) ?? stage.name;
   yield* await tableChecks(stage, serving);
-  yield check('layout', async () => layout(stage.account, await serving()));
+  yield check('layout', async () => layout(stage, await serving()));
   return true;
 }
 
@@ -192,7 +192,8 @@ async function table(stage: Stage, TableName: string): Promise<Outcome> {
       ProvisionedThroughput?: { WriteCapacityUnits?: number };
     };
   }>('dynamodb', 'DescribeTable', { TableName });
-  if (found === undefined) return failed(`${TableName} does not exist`, RESTORE);
+  if (found === undefined)
+    return failed(`${TableName} does not exist`, 'see "A deleted table" in docs/restore.md');
   const { TableStatus: status, WarmThroughput = {}, ProvisionedThroughput } = found.Table;
   if (status !== 'ACTIVE' && status !== 'UPDATING')
     return failed(
@@ -229,10 +230,13 @@ async function backups({ account }: Stage, TableName: string): Promise<Outcome> 
   );
 }
 
-async function layout(account: Account, name: string): Promise<Outcome> {
-  const client = createLayoutClient(name, account.config, createPrometheusMeter());
+async function layout(stage: Stage, name: string): Promise<Outcome> {
+  const client = createLayoutClient(name, stage.account.config, createPrometheusMeter());
   try {
     const state = await client.read();
+    const bucket = (await stage.variable('VARVE_BUCKET')) ?? stage.bucket;
+    const pending = await client.pendingTakeOver(bucket);
+    if (pending) return failed(pending.detail, pending.fix);
     const detail = describeLayout(name, state);
     const isCurrent =
       !state || (state.writableAtMs ? state.version : state.writable) === state.supported;

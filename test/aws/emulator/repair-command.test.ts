@@ -40,6 +40,14 @@ test('FD11: the command repairs the table, and fails until the objects are back'
     code: 2,
     output: expect.stringContaining('with a zone'),
   });
+  expect(await repair('--take-over')).toEqual({
+    code: 2,
+    output: expect.stringContaining('took nothing over'),
+  });
+  expect(await runScript(['lib/audit.ts', '--take-over']).result).toEqual({
+    code: 2,
+    output: expect.stringContaining('--take-over needs --repair and --store aws'),
+  });
   expect(await repair('--replaces', store.table)).toEqual({
     code: 2,
     output: expect.stringContaining('--replaces must be the name of another table'),

@@ -116,7 +116,13 @@ test('FD10 FD11 FD12: a restore loses nothing to failing requests, its downtime 
     output: expect.stringContaining('never repaired'),
   });
   expect(
-    await audit(restored, '--repair', '--restore-point', new Date(pointMs).toISOString()),
+    await audit(
+      restored,
+      '--repair',
+      '--take-over',
+      '--restore-point',
+      new Date(pointMs).toISOString(),
+    ),
   ).toEqual({
     code: 0,
     output: expect.stringMatching(/took over from table.*removed [2-9] delete markers/s),

@@ -145,6 +145,25 @@ test('DR1 FD12: it names the successor of a table that was replaced', async () =
   expect((await doctor()).failed['layout']).toMatch(/serving_table .* set to restored/);
 });
 
+test("DR1 FD18: it fails for a copy in its original's bucket that has not taken over", async () => {
+  const { bucket } = stageOfRun();
+  const setStanding = (originals: string[], storedBucket: string) =>
+    new DynamoDB(owner).updateItem({
+      TableName: STACK,
+      Key: { k: { S: 'Layout' }, s: { S: 'version' } },
+      UpdateExpression: 'SET o = :o, c = :c',
+      ExpressionAttributeValues: {
+        ':o': { L: originals.map((S) => ({ S })) },
+        ':c': { S: storedBucket },
+      },
+    });
+  onTestFinished(() => setStanding([], bucket));
+  await setStanding(['original'], bucket);
+  await expectFailure('layout', /has not taken over.*varve audit --replaces original/);
+  await setStanding(['original'], 'another-bucket');
+  expect((await doctor()).failed).toEqual({});
+});
+
 test('DR1: it names a disabled schedule', async () => {
   const rule = await ruleOf('deliver');
   await events.disableRule(rule);

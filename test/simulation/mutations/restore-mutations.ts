@@ -55,12 +55,12 @@ export const RESTORE_MUTATIONS: readonly Mutation[] = [
     replace: "['v']",
   }),
   replacing('replaced-by-drill', 'takes over from a table that is in use', {
-    file: 'take-over.ts',
+    file: 'plan-take-over.ts',
     find: 'nowMs() - uptime.seenMs < IDLE_MS_MIN',
     replace: 'false',
   }),
   replacing('replaced-when-unreadable', 'takes over from a table that it cannot read', {
-    file: 'take-over.ts',
+    file: 'plan-take-over.ts',
     find: 'return isNamed ?',
     replace: 'return true ?',
   }),
@@ -68,6 +68,11 @@ export const RESTORE_MUTATIONS: readonly Mutation[] = [
     file: 'take-over.ts',
     find: 'for (const owner of owners) {',
     replace: 'await removeRecord(objects, self.name); for (const owner of owners) {',
+  }),
+  replacing('replaced-stale-copy', 'lets the copy of a replaced table take over unasked', {
+    file: 'plan-take-over.ts',
+    find: 'if (replaces.includes(last)) return;',
+    replace: 'return;',
   }),
   replacing('replaced-keeps-mark', 'leaves the mark in a table that has taken over', {
     file: 'take-over.ts',

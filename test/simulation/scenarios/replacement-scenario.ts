@@ -140,9 +140,12 @@ async function command(
     await world.table.put({ item }, 'repair');
   }
   tables.add(name);
-  const replaces = stage.replacedAt.has(name) ? stage.owners() : [];
+  const isMarked = stage.stored(name, LAYOUT_KEY)?.['r'] !== undefined;
+  // The operator insists on the copy of a replaced table only with a second command.
+  const replaces = stage.replacedAt.has(name) || (isMarked && !isCopy) ? stage.owners() : [];
   const context = {
     name,
+    bucket: 'shared',
     table: tableIn(process.table, name),
     objects: process.objects,
     tableNamed: (other: string) => tableIn(process.table, other),
@@ -156,14 +159,15 @@ async function command(
       others.map((one) => [one, decodeUptime(stage.stored(one, UPTIME_KEY).d.S).seenMs + IDLE_MS]),
     );
     try {
-      const taken = await takeOver(context, { replaces, isRepair: true });
+      const taken = await takeOver(context, { replaces, isRepair: true, isRequired: false });
+      demand(!(isCopy && isMarked), 'STALE_COPY_REPAIRED', () => name);
       await adoptName(context, taken);
       if (taken.pending.length > 0) return;
       stage.heirs.add(name);
       stage.serving = name;
       return;
     } catch (error) {
-      if (error instanceof ReplacedTable || /^took nothing over/.test(error.message)) return;
+      if (isRefusal(error)) return;
       ignoreStoreError(error);
     }
   }
@@ -207,6 +211,12 @@ async function finish(stage: ReplacementStage): Promise<void> {
     }
   });
   await runOut(stage);
+}
+
+function isRefusal(error: Error): boolean {
+  return (
+    error instanceof ReplacedTable || /^took nothing over|had already replaced/.test(error.message)
+  );
 }
 
 function ignoreStoreError(error: unknown): void {
