@@ -149,7 +149,13 @@ export class Varve extends VarveStage {
     };
     const Table = Lazy.uncachedAny({ produce });
     const { apply, resource } = this.applyDefinitions({ Table });
-    apply.addToRolePolicy(allow(['dynamodb:DescribeTable', 'dynamodb:UpdateTable'], table.attrArn));
+    // `attrArn` would fail every deployment once the table is deleted.
+    const tableArn = Stack.of(this).formatArn({
+      service: 'dynamodb',
+      resource: 'table',
+      resourceName: table.ref,
+    });
+    apply.addToRolePolicy(allow(['dynamodb:DescribeTable', 'dynamodb:UpdateTable'], tableArn));
     const visit = () => {
       const { kmsMasterKeyId: key } = asFields(table.sseSpecification);
       // A policy needs the key's ARN, but a table also takes an id or an alias.

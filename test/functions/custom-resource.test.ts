@@ -115,6 +115,17 @@ test('CDK1: without definitions it needs no API, and its rollback leaves an olde
   expect(stack.aws.isProtected).toBe(true);
 });
 
+test("FD19: an update applies its definitions although the stack's own table was deleted", async () => {
+  await using stack = createStack({ Table: { Name: 't', Protected: 'true' } });
+  const document = { queues: [pushed('q')] };
+  stack.aws.tableError = 'AccessDeniedException';
+  expect(await stack.update(document, {})).toBe('FAILED');
+  stack.aws.tableError = 'com.amazonaws.dynamodb.v20120810#ResourceNotFoundException';
+  expect(await stack.create(document)).toBe('FAILED');
+  expect(await stack.update(document, {})).toBe('SUCCESS');
+  expect(await stack.targets()).toEqual({ q: 'f' });
+});
+
 const errorsIn = (document) => definitionErrors(document, (value) => value === '<token>');
 
 test("CDK2: synthesis reports the API's error", async () => {

@@ -34,6 +34,10 @@ export function createStack(properties = {}) {
       return new Response(
         `<StackStatus>${aws.status}_IN_PROGRESS</StackStatus><LastUpdatedTime>${UPDATED}</LastUpdatedTime>`,
       );
+    return await answerDynamoDb(request);
+  });
+  async function answerDynamoDb(request: Request): Promise<Response> {
+    if (aws.tableError) return Response.json({ __type: aws.tableError }, { status: 400 });
     aws.isProtected = (await request.json()).DeletionProtectionEnabled ?? aws.isProtected;
     return Response.json({
       Table: {
@@ -41,7 +45,7 @@ export function createStack(properties = {}) {
         CreationDateTime: aws.createdSeconds ?? Date.now() / 1_000,
       },
     });
-  });
+  }
   /** Takes a document, or all properties of the resource. */
   const of = (given) =>
     !given || given.Document ? given : { ...properties, Document: JSON.stringify(given) };

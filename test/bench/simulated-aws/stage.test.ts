@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { batchOf } from '../../support/batches.ts';
-import { deployedFunction, INVOKE_DELIVER } from './deployment.ts';
+import { deployedFunction, INVOKE_DELIVER, TABLE } from './deployment.ts';
 import { createStage } from './stage.ts';
 
 test('a function has the permissions of its role', () => {
@@ -10,7 +10,7 @@ test('a function has the permissions of its role', () => {
 
   expect(api.allows('s3:DeleteObject', 'Bucket.Arn/id/h/body')).toBe(true);
   expect(api.allows('s3:DeleteObject', 'Bucket.Arn/id/c/chunk')).toBe(false);
-  expect(api.allows('dynamodb:Scan', 'Table.Arn')).toBe(false);
+  expect(api.allows('dynamodb:Scan', TABLE)).toBe(false);
   expect(api.allows(...INVOKE_DELIVER)).toBe(true);
   expect(deliver.allows('s3:DeleteObject', 'Bucket.Arn/id/c/chunk')).toBe(true);
 });
