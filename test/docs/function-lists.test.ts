@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { FUNCTIONS as CHECKED } from '../../lib/cli/stage/stage.ts';
+import { guideBlock } from '../support/guide-block.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
 const read = (path) => readFileSync(path, 'utf8');
@@ -17,7 +18,6 @@ const ALL = Object.assign(
   ...globSync('infra/*.yml').map((path) => yaml(path).enabled?.functions),
 );
 const NAMES = Object.keys(ALL).toSorted();
-const GUIDE = read('docs/restore.md');
 
 const listIn = (path, pattern, word = /(?<=[`'])\w+(?=[`'])/g) =>
   new Set(read(path).match(pattern)?.join().match(word));
@@ -82,7 +82,7 @@ test('the restore procedure stops every function of the stage and no other, and 
   writeFileSync(at('functions', 'varve-prod-Checkout'), 'VARVE_URL=url');
   writeFileSync(at('limits', 'varve-prod-api'), '50\n');
   const run = (title, BUCKET = 'prod-bucket') =>
-    spawnSync('sh', ['-c', GUIDE.split(`\`\`\`sh title="${title}"`)[1].split('```')[0]], {
+    spawnSync('sh', ['-c', guideBlock('docs/restore.md', title)], {
       cwd: folder.path,
       env: { PATH: `${folder.path}:${process.env.PATH}`, BUCKET },
     }).status;

@@ -159,7 +159,7 @@ function addRemovals(queues: Command, context: Context): void {
       await context.print({ discarded: await context.client.queue(name).discard({ offsets }) });
     });
   withYes(queues.command('purge <queue>'))
-    .description('discard the waiting messages')
+    .description('discard the waiting messages; only delete is sure to erase them')
     .action(async (name, { yes }) => {
       await context.confirm(`Discard the waiting messages of ${name}?`, yes);
       await context.print(await context.client.queue(name).purge());
