@@ -9,24 +9,7 @@ import { accountChecks } from '../../lib/cli/stage/account-checks.ts';
 import { DeployPlugin } from '../../lib/deploy/deploy-plugin.ts';
 import { fakeStage } from '../cli/fake-account.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
-
-/** Only the built package has the real template. */
-const TEMPLATE = {
-  Parameters: {
-    AutoExpress: { Type: 'String' },
-    TableReadUnits: { Type: 'Number' },
-    TableWriteUnits: { Type: 'Number' },
-  },
-  Resources: {
-    Table: { Type: 'AWS::DynamoDB::Table', Properties: { KeySchema: [] } },
-    ClientPolicy: {
-      Type: 'AWS::IAM::ManagedPolicy',
-      Properties: { PolicyDocument: { Statement: [] } },
-    },
-    PushRole: { Type: 'AWS::IAM::Role', Properties: { AssumeRolePolicyDocument: {} } },
-  },
-  Outputs: { Url: { Value: 'url' } },
-};
+import { TEMPLATE } from './small-template.ts';
 
 describe.each([
   ['all', 16, [expect.stringMatching(/table's 16 a second; .*--auto-express all --provisioned/)]],

@@ -10,6 +10,7 @@ import { ok } from '../../support/queues/queue-steps.ts';
 
 const HOUR_MS = 3_600_000;
 const STREAM = '/v1/streams/logs';
+const BUNDLE = /\/c\/\w+-\d+$/;
 const REMOVED = 40;
 
 afterEach(() => vi.unstubAllGlobals());
@@ -39,9 +40,11 @@ test.each([
     }
 
     await ok(api, `PUT ${STREAM}`, { storage_class: storage });
-    // The clock stands still, so the stream is as busy as can be.
     for (const text of [...new Array(REMOVED).fill('secret'), 'kept'])
       await ok(api, `POST ${STREAM}/messages`, { messages: [{ text }] });
+    // A derived bundle whose last chunk is the one that a trim keeps.
+    if (storage === 'standard')
+      await objects.put(`${objects.names().at(-1)}-16`, Buffer.from('bundle'));
     await ok(
       api,
       `POST ${STREAM}/${removal}`,
@@ -49,6 +52,7 @@ test.each([
     );
     await maintainEvery(15 * 24);
     const left = objects.names();
+    expect(left).toContainEqual(expect.stringMatching(BUNDLE));
     expect(await namesWithSecrets()).not.toEqual([]);
 
     for (const command of guideBlock('docs/reference/retention.md', 'erase').split(' &&\n'))
