@@ -23,6 +23,7 @@ import {
 } from './embedded/shared/garbage-collection.ts';
 import { diskSpace } from './embedded/sqlite/disk-space.ts';
 import { FolderError } from './embedded/sqlite/folder-error.ts';
+import { InputBudget } from './gateways/shared/input-budget.ts';
 import type { Listener, ListenerOptions } from './gateways/shared/listener.ts';
 import { type RunningServer, type ServeOptions, startServing } from './http/server/serve.ts';
 import { createBodyBudget } from './http/shared/body-budget.ts';
@@ -200,10 +201,20 @@ async function serveGateways(
     telemetry,
     ownsStore: config.store.kind === 'embedded',
   });
+  const inputBudget = new InputBudget();
+  meter.reading(
+    {
+      kind: 'gauge',
+      name: 'varve_listener_input_bytes',
+      help: 'Input of AMQP and stream connections that waits for the store.',
+    },
+    () => inputBudget.backlogBytes,
+  );
   const shared = {
     ...security,
     components,
     presence,
+    inputBudget,
     directory,
     meter,
     telemetry,

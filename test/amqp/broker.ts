@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import amqp from 'amqplib';
 import { test as base, expect, onTestFinished, vi } from 'vitest';
 import { listenAmqp } from '../../lib/gateways/amqp/listener.ts';
+import { InputBudget } from '../../lib/gateways/shared/input-budget.ts';
 import { Presence } from '../../lib/services/subscriptions/presence.ts';
 import { createApi } from '../support/api.ts';
 
@@ -23,6 +24,7 @@ export async function startBroker(api, options = {}) {
   const listener = await listenAmqp({
     ...api.http,
     presence,
+    inputBudget: new InputBudget(),
     host: '127.0.0.1',
     port: 0,
     version: '1.2.3',

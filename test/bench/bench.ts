@@ -27,6 +27,7 @@ import { measureColdPublish, measureFunctionStart } from './rows/function-start.
 import { measureJobs } from './rows/jobs.ts';
 import { measureMqtt } from './rows/mqtt.ts';
 import { measurePackageMemory } from './rows/package-memory.ts';
+import { measureProducers } from './rows/producers.ts';
 import { measurePush } from './rows/push.ts';
 import { measureQueues } from './rows/queues.ts';
 import { measureStreamProtocol } from './rows/stream-protocol.ts';
@@ -68,6 +69,7 @@ const GROUPS = {
   amqp: measureAmqp,
   mqtt: measureMqtt,
   'stream-protocol': measureStreamProtocol,
+  producers: measureProducers,
   jobs: measureJobs,
   clients: measureClients,
   queues: measureQueues,

@@ -6,6 +6,7 @@ import amqp from 'amqplib';
 import { vi } from 'vitest';
 import { Connection } from '../../lib/gateways/amqp/connection.ts';
 import { createGateway } from '../../lib/gateways/amqp/listener.ts';
+import { InputBudget } from '../../lib/gateways/shared/input-budget.ts';
 import type { PushCaller } from '../../lib/ports/push-caller.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { runGroupReviews } from '../../lib/services/groups/review-groups.ts';
@@ -37,7 +38,7 @@ export async function startServer(store: StoreKind, random: Random) {
   const time = new VirtualTime(api.clock);
   await time.run(presence.start());
   const host = { ...api.http, presence, version: '1.2.3', takeTurn: setImmediate, everyMs: 60_000 };
-  const gateway = createGateway(host);
+  const gateway = createGateway({ ...host, inputBudget: new InputBudget() });
   const stop = new AbortController();
   const loops = [
     hostRunners(host, stop.signal),

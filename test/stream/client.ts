@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { test as base, expect, onTestFinished } from 'vitest';
+import { InputBudget } from '../../lib/gateways/shared/input-budget.ts';
 import { encodeFrame, FieldReader, FrameSplitter } from '../../lib/gateways/stream/codec/frames.ts';
 import { COMMANDS, KEY, RESPONSE } from '../../lib/gateways/stream/codec/protocol.ts';
 import { listenStream } from '../../lib/gateways/stream/listener.ts';
@@ -17,6 +18,7 @@ export async function startListener(api, options = {}) {
   const listener = await listenStream({
     ...api.http,
     presence,
+    inputBudget: new InputBudget(),
     host: '127.0.0.1',
     port: 0,
     version: '1.2.3',

@@ -52,7 +52,7 @@ export class Connection {
     const { clock, random } = gateway.components;
     const transport = new Transport(
       socket,
-      { clock, uploads: gateway.uploads },
+      { clock, inputBudget: gateway.inputBudget, uploads: gateway.uploads },
       {
         start: () => this.#start(),
         frame: (frame) => this.#onFrame(frame),

@@ -4,6 +4,7 @@ import type { Components } from '../../services/components.ts';
 import type * as subscriptions from '../../services/subscriptions/consumer.ts';
 import type { Presence } from '../../services/subscriptions/presence.ts';
 import type { Dispatchers } from '../../services/subscriptions/queue-dispatcher.ts';
+import type { InputBudget } from '../shared/input-budget.ts';
 import type { UploadTurns } from '../shared/upload-turns.ts';
 import type { Content } from './codec/frames.ts';
 import type { MethodName, OutgoingMethod } from './codec/methods.ts';
@@ -19,6 +20,7 @@ export type Delivery = subscriptions.Delivery<OutgoingMessage>;
 export interface GatewayDependencies extends IdentityDependencies {
   readonly components: Components;
   readonly presence: Presence;
+  readonly inputBudget: InputBudget;
   readonly version: string;
   /** Accepted in addition to `/`. */
   readonly vhost?: string | undefined;

@@ -153,7 +153,7 @@ export class QueueMethods {
   #sendNext(method: Method<'basic.get'>): Promise<boolean> {
     const { client, components, transport, dispatchers } = this.#context;
     const run = async () => {
-      await transport.drained();
+      await transport.readyToRespond();
       const target = await this.#load(method.queue, 'read');
       if (!target.queue)
         throw new AmqpError(

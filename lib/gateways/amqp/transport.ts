@@ -1,7 +1,7 @@
 /** The socket of one connection: framing, write batching, heartbeats and backpressure (SPEC AM1, AM16). */
 import type { Socket } from 'node:net';
 import type { Clock } from '../../ports/clock.ts';
-import { SocketWatch } from '../shared/socket-watch.ts';
+import { type SocketDependencies, SocketWatch } from '../shared/socket-watch.ts';
 import type { Turn, UploadTurns } from '../shared/upload-turns.ts';
 import { NO_BYTES } from '../shared/writer.ts';
 import { AmqpError } from './codec/amqp-error.ts';
@@ -33,8 +33,7 @@ export interface TransportEvents {
   drain(): void;
 }
 
-interface Shared {
-  readonly clock: Clock;
+interface Shared extends SocketDependencies {
   readonly uploads: UploadTurns;
 }
 
@@ -49,11 +48,10 @@ export class Transport extends SocketWatch {
   readonly #output = new FrameWriter();
   #header = NO_BYTES;
   #isUnreadable = false;
-  #backlog = 0;
   #incomplete = 0;
 
-  constructor(socket: Socket, { clock, uploads }: Shared, events: TransportEvents) {
-    super(socket, clock);
+  constructor(socket: Socket, { clock, inputBudget, uploads }: Shared, events: TransportEvents) {
+    super(socket, { clock, inputBudget });
     this.#uploads = uploads;
     this.#socket = socket;
     this.#clock = clock;
@@ -75,12 +73,6 @@ export class Transport extends SocketWatch {
   }
 
   /** A negative number releases bytes. */
-  addBacklog(bytes: number): void {
-    this.#backlog += bytes;
-    this.#regulate();
-  }
-
-  /** A negative number releases bytes. */
   addIncomplete(bytes: number): void {
     this.#incomplete += bytes;
     const limit = this.#turns.size > 0 ? LARGE_INCOMPLETE_BYTES_MAX : INCOMPLETE_BYTES_MAX;
@@ -97,10 +89,10 @@ export class Transport extends SocketWatch {
     // A turn whose messages need more input must not wait for another.
     const current =
       isTransactional || this.#incomplete > 0 ? [...this.#turns.keys()].at(-1) : undefined;
-    const turn = current ?? this.#uploads.take(() => this.#regulate());
+    const turn = current ?? this.#uploads.take(() => this.regulate());
     if (turn !== current) this.#watchUpload(turn, 0);
     turn.messages++;
-    this.#regulate();
+    this.regulate();
     return () => {
       if (--turn.messages === 0) this.#endTurn(turn);
     };
@@ -110,7 +102,7 @@ export class Transport extends SocketWatch {
     this.#turns.get(turn)?.();
     this.#turns.delete(turn);
     turn.end();
-    this.#regulate();
+    this.regulate();
   }
 
   /** `bytesMin` is the input that the socket must have read by the next check. */
@@ -130,9 +122,14 @@ export class Transport extends SocketWatch {
     this.#turns.set(turn, this.#clock.alarm(UPLOAD_CHECK_MS, check));
   }
 
+  /** Turns bound the large uploads, which must not be slowed until they look stalled. */
+  protected override get hasUsedShare(): boolean {
+    return this.#turns.size === 0 && super.hasUsedShare;
+  }
+
   /** The server, not the client, keeps the socket from being read. */
   get #isInputHeld(): boolean {
-    if (this.#backlog >= BACKLOG_BYTES_MAX) return true;
+    if (this.backlog >= BACKLOG_BYTES_MAX || this.hasUsedShare) return true;
     return this.#turns.size > 0 && this.#turns.keys().some(({ isGranted }) => !isGranted);
   }
 
@@ -153,11 +150,14 @@ export class Transport extends SocketWatch {
     this.#flush();
   }
 
+  /** Stops between two frames, because one read can hold many times the connection's share. */
   #read(chunk: Buffer): void {
     if (this.#isUnreadable) return;
     this.noteInput();
     try {
-      this.#input.read(this.#skipHeader(chunk), this.#events.frame);
+      const input = this.#skipHeader(chunk);
+      const rest = this.#input.read(input, this.#events.frame, () => this.hasUsedShare);
+      if (rest.length > 0) this.#socket.pause().unshift(rest);
     } catch (error) {
       this.#isUnreadable = true;
       this.#events.error(error);
@@ -182,15 +182,15 @@ export class Transport extends SocketWatch {
   #flush(): void {
     const bytes = this.#output.take();
     if (bytes.length > 0 && this.#socket.writable) this.#socket.write(bytes);
-    this.#regulate();
+    this.regulate();
   }
 
   #onDrain(): void {
-    this.#regulate();
+    this.regulate();
     this.#events.drain();
   }
 
-  #regulate(): void {
+  protected regulate(): void {
     if (this.#isInputHeld || this.isOutputFull) this.#socket.pause();
     else if (this.#socket.isPaused()) this.#socket.resume();
   }

@@ -9,6 +9,7 @@ import type { Access } from '../../services/access/authenticator.ts';
 import type { Components } from '../../services/components.ts';
 import { type OpenConnection, ratesOf } from '../../services/management/broker-view.ts';
 import type { Presence } from '../../services/subscriptions/presence.ts';
+import type { InputBudget } from './input-budget.ts';
 import { PROTOCOL_TITLES, type Protocol, Refusals } from './refusals.ts';
 
 export const HANDSHAKE_MS_MAX = 10_000;
@@ -21,6 +22,8 @@ export interface ListenerOptions {
   readonly telemetry: Telemetry;
   readonly access?: Access | undefined;
   readonly meter?: Meter;
+  /** One for the server's AMQP and stream listeners. */
+  readonly inputBudget: InputBudget;
   readonly host: string;
   readonly port: number;
   readonly tls?: { readonly cert: Buffer | string; readonly key: Buffer | string } | undefined;

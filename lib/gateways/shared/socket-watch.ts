@@ -1,6 +1,7 @@
-/** Watches the socket of an AMQP or stream connection: its unsent output, its peer's silence and its close (SPEC AM16, RS3, RS4). */
+/** Watches the socket of an AMQP or stream connection: its backlog, its unsent output, its peer's silence and its close (SPEC AM16, RS3, RS4, RS16). */
 import type { Socket } from 'node:net';
 import type { Clock } from '../../ports/clock.ts';
+import type { InputBudget } from './input-budget.ts';
 
 const MIB = 1024 * 1024;
 /** Deliveries wait at this much unsent output. */
@@ -10,18 +11,30 @@ const OUTPUT_BYTES_MAX = 8 * MIB;
 /** How long a peer has to complete a close. */
 const LINGER_MS = 1_000;
 
+export interface SocketDependencies {
+  readonly clock: Clock;
+  readonly inputBudget: InputBudget;
+}
+
 /** Has one timer, so a close ends the heartbeats. */
 export abstract class SocketWatch {
   readonly closed: Promise<void>;
   readonly #socket: Socket;
   readonly #clock: Clock;
+  readonly #budget: InputBudget;
+  #backlog = 0;
+  /** The backlog as the budget knows it. */
+  #budgeted = 0;
+  /** Commands that wait until the peer reads. */
+  #blockedCommands = 0;
   #silentTicks = 0;
   #cancelTimer = () => {};
   #drained: PromiseWithResolvers<void> | undefined;
 
-  constructor(socket: Socket, clock: Clock) {
+  constructor(socket: Socket, { clock, inputBudget }: SocketDependencies) {
     this.#socket = socket;
     this.#clock = clock;
+    this.#budget = inputBudget;
     socket.on('error', () => socket.destroy());
     socket.on('drain', () => this.endWaits());
     this.closed = new Promise((resolve) => {
@@ -32,6 +45,30 @@ export abstract class SocketWatch {
       });
     });
   }
+
+  /** Counts input that is not processed yet. A negative number releases bytes. */
+  addBacklog(bytes: number): void {
+    this.#backlog += bytes;
+    this.#updateBudget();
+  }
+
+  #updateBudget(): void {
+    const budgeted = this.#blockedCommands > 0 ? 0 : this.#backlog;
+    this.#budget.changeBacklog(this.#budgeted, budgeted);
+    this.#budgeted = budgeted;
+    this.regulate();
+  }
+
+  protected get backlog(): number {
+    return this.#backlog;
+  }
+
+  protected get hasUsedShare(): boolean {
+    return this.#budgeted >= this.#budget.shareBytes;
+  }
+
+  /** Reconsiders whether to read the socket. */
+  protected abstract regulate(): void;
 
   get canDeliver(): boolean {
     return this.#socket.writable && this.#socket.writableLength < DELIVERY_BYTES_MAX;
@@ -52,6 +89,19 @@ export abstract class SocketWatch {
     await this.#drained.promise;
   }
 
+  /**
+   * Like {@link drained}, for a command. Meanwhile only the connection's own limit applies to its backlog, because the peer
+   * may never read, or only after it has written more.
+   */
+  async readyToRespond(): Promise<void> {
+    if (!this.isCongested) return;
+    this.#blockedCommands++;
+    this.#updateBudget();
+    await this.drained();
+    this.#blockedCommands--;
+    this.#updateBudget();
+  }
+
   protected endWaits(): void {
     this.#drained?.resolve();
     this.#drained = undefined;
@@ -69,11 +119,16 @@ export abstract class SocketWatch {
     if (seconds === 0) this.#cancelTimer();
     else
       this.#setTimer(seconds * 500, () => {
-        if (this.#socket.isPaused() && this.canDeliver) this.#silentTicks = 0;
+        if (this.#isPausedForStore) this.#silentTicks = 0;
         if (++this.#silentTicks > 4) this.#socket.destroy();
         this.sendHeartbeat();
         this.setHeartbeat(seconds);
       });
+  }
+
+  get #isPausedForStore(): boolean {
+    if (!this.#socket.isPaused()) return false;
+    return this.canDeliver || (this.#budgeted > 0 && !this.isOutputFull);
   }
 
   protected abstract sendHeartbeat(): void;

@@ -61,10 +61,14 @@ export class Connection {
 
   constructor(socket: Socket, gateway: Gateway) {
     const { clock } = gateway.components;
-    const transport = new Transport(socket, clock, {
-      frame: (frame) => this.#onFrame(frame),
-      error: (error) => this.fail(error),
-    });
+    const transport = new Transport(
+      socket,
+      { clock, inputBudget: gateway.inputBudget },
+      {
+        frame: (frame) => this.#onFrame(frame),
+        error: (error) => this.fail(error),
+      },
+    );
     const context: ConnectionContext = {
       ...gateway,
       transport,
@@ -191,7 +195,7 @@ export class Connection {
     this.#lastRequest = this.#lastRequest.then(async () => {
       // The embedded store serves reads without yielding, so pipelined requests would starve other connections.
       await takeTurn();
-      await transport.drained();
+      await transport.readyToRespond();
       try {
         if (!this.#released) await handler({ fields, reply: (write) => respond(CODE.ok, write) });
       } catch (error) {

@@ -147,18 +147,20 @@ class Publisher {
   }
 
   async #run(): Promise<void> {
-    const { takeTurn, transport, fail } = this.#context;
+    const { takeTurn, transport, fail, inputBudget } = this.#context;
     do {
       await takeTurn();
       const entries = this.#takeBatch();
+      const bytes = backlogOf(entries);
       try {
-        if (!this.#hasFailed) await this.#publish(await this.#unpack(entries));
+        if (!this.#hasFailed)
+          await inputBudget.admit(bytes, async () => this.#publish(await this.#unpack(entries)));
       } catch (error) {
         // If a later batch were stored, its ids would make the retry of this one look like a duplicate.
         this.#hasFailed = true;
         fail(error, 'publish');
       }
-      transport.addBacklog(-backlogOf(entries));
+      transport.addBacklog(-bytes);
     } while (this.#waiting.length > 0);
     this.#running = undefined;
   }

@@ -1,7 +1,6 @@
 /** The socket of one connection: framing, heartbeats and backpressure (SPEC RS3, RS4). */
 import type { Socket } from 'node:net';
-import type { Clock } from '../../ports/clock.ts';
-import { SocketWatch } from '../shared/socket-watch.ts';
+import { type SocketDependencies, SocketWatch } from '../shared/socket-watch.ts';
 import { encodeFrame, FrameSplitter, type WriteFields } from './codec/frames.ts';
 import { KEY } from './codec/protocol.ts';
 
@@ -19,14 +18,13 @@ export class Transport extends SocketWatch {
   readonly #events: TransportEvents;
   readonly #input = new FrameSplitter(HANDSHAKE_FRAME_BYTES_MAX);
   #isUnreadable = false;
-  #backlog = 0;
 
-  constructor(socket: Socket, clock: Clock, events: TransportEvents) {
-    super(socket, clock);
+  constructor(socket: Socket, dependencies: SocketDependencies, events: TransportEvents) {
+    super(socket, dependencies);
     this.#socket = socket;
     this.#events = events;
     socket.on('data', (chunk: Buffer) => this.#read(chunk));
-    socket.on('drain', () => this.#resumeUnlessHeld());
+    socket.on('drain', () => this.regulate());
     socket.once('close', () => this.stopReading());
   }
 
@@ -49,12 +47,6 @@ export class Transport extends SocketWatch {
     socket.write(bytes);
   }
 
-  /** Counts input that is not processed yet. A negative number releases bytes. */
-  addBacklog(bytes: number): void {
-    this.#backlog += bytes;
-    this.#resumeUnlessHeld();
-  }
-
   allowLargeFrames(): void {
     this.#input.bytesMax = FRAME_BYTES_MAX;
   }
@@ -63,7 +55,7 @@ export class Transport extends SocketWatch {
   stopReading(): void {
     this.#isUnreadable = true;
     this.endWaits();
-    this.#resumeUnlessHeld();
+    this.regulate();
   }
 
   end(): void {
@@ -77,8 +69,8 @@ export class Transport extends SocketWatch {
 
   get #isHeld(): boolean {
     if (this.#isUnreadable) return false;
-    const isBehind = this.#backlog >= 2 * this.#input.bytesMax;
-    return isBehind || this.isOutputFull;
+    const isBehind = this.backlog >= 2 * this.#input.bytesMax;
+    return isBehind || this.hasUsedShare || this.isOutputFull;
   }
 
   /** Stops between two frames, because a few compressed ones can stand for much more input. */
@@ -96,7 +88,8 @@ export class Transport extends SocketWatch {
     }
   }
 
-  #resumeUnlessHeld(): void {
+  /** Only resumes, because a read pauses itself. */
+  protected regulate(): void {
     if (this.#socket.isPaused() && !this.#isHeld) this.#socket.resume();
   }
 }

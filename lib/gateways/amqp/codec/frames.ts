@@ -1,6 +1,6 @@
 /** Frames (`type u8 | channel u16 | size u32 | payload | 0xCE`), content headers and property lists. */
 
-import { Writer } from '../../shared/writer.ts';
+import { NO_BYTES, Writer } from '../../shared/writer.ts';
 import { AmqpError } from './amqp-error.ts';
 import { Reader, SHORT_STRING_BYTES_MAX } from './bytes.ts';
 import { encodeMethod, type OutgoingMethod } from './methods.ts';
@@ -34,10 +34,11 @@ export class FrameReader {
   readonly #partial = new Writer();
   #needed = PREFIX_BYTES;
 
-  read(chunk: Buffer, onFrame: (frame: Frame) => void): void {
+  /** Asks `shouldStop` after each frame, and then returns the input that is left. */
+  read(chunk: Buffer, onFrame: (frame: Frame) => void, shouldStop?: () => boolean): Buffer {
     let input = chunk;
     if (this.#partial.length > 0) {
-      if (this.#partial.bytes(chunk).length < this.#needed) return;
+      if (this.#partial.bytes(chunk).length < this.#needed) return NO_BYTES;
       input = this.#partial.take();
     }
     let start = 0;
@@ -52,9 +53,11 @@ export class FrameReader {
         channel: input.readUInt16BE(start + 1),
         payload: input.subarray(start + PREFIX_BYTES, end - 1),
       });
+      if (shouldStop?.()) return input.subarray(end);
       start = end;
     }
     this.#partial.bytes(input.subarray(start));
+    return NO_BYTES;
   }
 }
 
