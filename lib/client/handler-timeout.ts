@@ -1,7 +1,9 @@
 /** Fails a worker's handler after its `timeout`, and tracks the ordered ones that keep running (SPEC LR20). */
+
 import { invalid } from './client-error.ts';
 import type { Duration } from './duration.ts';
 import { ignored } from './group-request.ts';
+import { handlerContext } from './internal/handler-context.ts';
 import { linkAbort } from './linked-abort.ts';
 import type { DeliveredMessage } from './received.ts';
 import { type Timer, wait } from './timer.ts';
@@ -64,7 +66,7 @@ export class HandlerTimeouts {
       const controller = new AbortController();
       controllers.push(controller);
       const run = async (): Promise<unknown> =>
-        await handler(message, { ...context, signal: controller.signal });
+        await handler(message, handlerContext(controller.signal, context.group));
       return new Promise((resolve, reject) => {
         const cancel = this.#timer.after(this.#ms, () => {
           const error = new HandlerTimeout(this.#ms);

@@ -2,9 +2,11 @@
  * Runs a handler over a claim's messages with bounded concurrency, nacking failures immediately. An ordered
  * message waits for its predecessor, and does not start unless that one succeeded (SPEC LR17).
  */
+
 import type { HeldClaim } from './claim.ts';
 import { invalid } from './client-error.ts';
 import { type GroupPlace, ignored } from './group-request.ts';
+import { handlerContext } from './internal/handler-context.ts';
 import { Nack, type Rejection, rejectionOf } from './nack.ts';
 import { warnOnConsole } from './options.ts';
 import { isSequential, type Order, orderKeyOf } from './order.ts';
@@ -164,7 +166,7 @@ class ClaimWork {
       return;
     }
     try {
-      await this.#handler(message, { signal, group: this.#options.group });
+      await this.#handler(message, handlerContext(signal, this.#options.group));
       this.#options.onSuccess?.(message);
     } catch (error) {
       if (message.key !== undefined) this.#failedKeys.add(message.key);

@@ -366,3 +366,28 @@ test('follow survives repeated token expiry on an idle stream', async ({ api }) 
   expect((await messages.next()).value.text()).toBe('late');
   await messages.return();
 });
+
+test.for([{}, { timeout: '1m' }])(
+  "a handler's context is no unknown option, in a worker with %j",
+  async (options, { api }) => {
+    const onWarning = vi.fn();
+    const varve = clientOf(api, { onWarning });
+    const stream = varve.stream('s');
+    await stream.publish({ text: 'a' }, { create: true });
+    await stream.group('g').declare({ start: 'first' });
+    const stop = new AbortController();
+
+    await stream.group('g').work(
+      async (_, context) => {
+        await varve.stream('t').publish({ text: 'b' }, { ...context, create: true });
+        await all(stream.read(context));
+        stop.abort();
+      },
+      { ...options, signal: stop.signal },
+    );
+    expect(onWarning.mock.calls).toEqual([]);
+
+    await all(stream.read({ group: 'g', signal: new AbortController().signal }));
+    expect(onWarning.mock.calls).toEqual([[expect.stringContaining('read option "group"')]]);
+  },
+);
