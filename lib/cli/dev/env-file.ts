@@ -55,6 +55,8 @@ export class EnvFile {
   readonly #added = new Map<string, string>();
   /** Those of them that a loader finds unset, with the value of the latest file that has another. */
   readonly #contested = new Map<string, string | undefined>();
+  /** The variables for which a file that the handler read has another value, or one to expand. */
+  readonly #differing = new Set<string>();
   /** The variables that a lookup has found unset. */
   readonly #offered = new Set<string>();
   readonly #readByHandler = new Set<string>();
@@ -138,8 +140,12 @@ export class EnvFile {
     this.#code.noteRead();
     if (file === basename(this.#path)) this.#contestOverridden();
     // An equal value is contested too: once the loader has set it, its later files leave it alone.
-    for (const [name, value] of Object.entries(values))
-      if (this.#added.has(name)) this.#contested.set(name, value);
+    for (const [name, value] of Object.entries(values)) {
+      if (!this.#added.has(name)) continue;
+      this.#contested.set(name, value);
+      if (value !== this.#added.get(name) || hasReference(value, this.#env))
+        this.#differing.add(name);
+    }
   }
 
   /** For Node's own loader, which looks at the real environment. */
@@ -186,7 +192,9 @@ export class EnvFile {
   #isHidden(name: string | symbol): boolean {
     if (typeof name !== 'string' || !this.#contested.has(name)) return false;
     const kind = this.#code.kindOfLookup(name, TRAP_FRAMES);
-    const mayBeLoaded = kind !== 'use' && this.#contested.get(name) !== undefined;
+    // If no file has another value, a fallback could only find the handler's default.
+    const isUse = kind === 'use' || (kind === 'fallback' && !this.#differing.has(name));
+    const mayBeLoaded = !isUse && this.#contested.get(name) !== undefined;
     this.#defaulted = mayBeLoaded && kind === 'default' ? name : undefined;
     const isHidden = kind === 'loader' || mayBeLoaded;
     if (isHidden) this.#offered.add(name);

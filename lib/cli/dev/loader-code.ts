@@ -30,9 +30,9 @@ const COMPUTED_LOOKUP =
 
 /**
  * `default` is code that names the variable and sets it if it is missing, to a value that may come from a file.
- * `fallback` is other code that seems to take such a value.
+ * `assignment` does the same with a computed name. `fallback` is other code that seems to take such a value.
  */
-export type LookupKind = 'loader' | 'default' | 'fallback' | 'use';
+export type LookupKind = 'loader' | 'default' | 'assignment' | 'fallback' | 'use';
 
 export class LoaderCode {
   /** By the script's name. */
@@ -74,7 +74,8 @@ export class LoaderCode {
     const nearby = lines.slice(first, site.lineNumber + NEARBY_LINES).join('\n');
     if (this.#hasRead && setsVariables(nearby, statement)) return 'loader';
     const block = restOfBlock(lines, site.lineNumber - 1);
-    return hasFallback || setsLookedUp(block, statement) ? 'fallback' : 'use';
+    if (setsLookedUp(block, statement)) return 'assignment';
+    return hasFallback ? 'fallback' : 'use';
   }
 
   #linesOf(script: string): readonly string[] {
