@@ -312,3 +312,23 @@ test('RS15: other partitions make an exchange with ordered bindings', async ({ a
   expect(items.map(({ name }) => name)).toEqual(['s']);
   expect((await api.call('GET /v1/exchanges/r')).status).toBe(404);
 });
+
+test('POL16: a policy extends retention once the declared limit is removed', async ({
+  api,
+  client,
+}) => {
+  await client.create('t', { 'max-age': '7D' });
+  const body = { pattern: '^t$', definition: { 'max-age': '90D' } };
+  const { warnings } = (await api.call('PUT /v1/policies/keep', { body })).json();
+  expect(warnings).toMatchObject([{ code: 'policy_overridden' }]);
+
+  const updated = await api.call('PATCH /v1/streams/t', { body: { max_age: null } });
+
+  expect(updated.json().effective_settings.max_age).toEqual({
+    value: '3M',
+    source: 'policy:keep',
+  });
+  expect([await client.create('t'), await client.create('t', { 'max-age': '7D' })]).toEqual([
+    5, 17,
+  ]);
+});

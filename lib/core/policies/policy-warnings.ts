@@ -1,4 +1,4 @@
-/** The warnings about stream settings that come from a policy or a definitions document (SPEC T3, T21). */
+/** The warnings about stream settings that come from a policy or a definitions document (SPEC T3, T21, POL16). */
 import { isHiddenStream } from '../log/ids.ts';
 import {
   creationWarnings,
@@ -9,10 +9,10 @@ import {
   warningsCausedBy,
   withinEntry,
 } from '../log/setting-warnings.ts';
-import { STREAM_FIELDS } from '../log/settings.ts';
+import { formatSetting, type SettingName, STREAM_FIELDS } from '../log/settings.ts';
 import { QUEUE_FIELDS } from '../queues/queue-settings.ts';
 import { quote } from '../quote.ts';
-import { settingSource } from './applied-policy.ts';
+import { overrides, settingSource } from './applied-policy.ts';
 import type { Definitions } from './definitions.ts';
 import type { NamedStream } from './matched-settings.ts';
 import type { PlannedStream } from './planned-streams.ts';
@@ -24,7 +24,7 @@ export function mayCauseWarnings(policy: Policy): boolean {
   return (
     policy.kind === 'policy' &&
     /all|streams/.test(policy.apply_to) &&
-    Object.keys(STREAM_FIELDS).some((name) => name !== 'max_age' && values[name] !== undefined)
+    Object.keys(STREAM_FIELDS).some((name) => values[name] !== undefined)
   );
 }
 
@@ -40,20 +40,42 @@ export function* policyWarnings(
     yield;
     if (!isGovernedBy(policy, stream)) continue;
     hasStreams = true;
-    for (const warning of warningsCausedBy(stream.settings, settingsFrom(policy, stream))) {
+    const caused = warningsCausedBy(stream.settings, settingsFrom(policy, stream));
+    for (const warning of [...caused, ...overriddenLimits(policy, stream)]) {
       const message = `for the stream ${quote(stream.name)}: ${warning.message}`;
-      if (!found.has(warning.field)) found.set(warning.field, { ...warning, message });
+      if (!found.has(kindOf(warning))) found.set(kindOf(warning), { ...warning, message });
     }
   }
   // Small limits are usual for queues, so they are judged by the streams that the policy has, or is meant for.
   const judgesLimits = !hasStreams && isMeantForStreams(policy);
   for (const warning of streamWarnings(policyValues(policy)))
-    if (warning.code !== SMALL_LIMIT_CODE || judgesLimits) found.set(warning.field, warning);
+    if (warning.code !== SMALL_LIMIT_CODE || judgesLimits) found.set(kindOf(warning), warning);
   return [...found.values()].map(({ code, field, causes, message }) => ({
     code,
     field: keyPath(policy, causes) ?? field,
     message,
   }));
+}
+
+function kindOf({ code, field }: StreamWarning): string {
+  return `${code} ${field}`;
+}
+
+/** The limits of the policy that have no effect, because the stream has declared lower ones (SPEC POL3). */
+function overriddenLimits(policy: Policy, { settings }: NamedStream): StreamWarning[] {
+  const fields = Object.keys(STREAM_FIELDS) as SettingName[];
+  return fields.flatMap((field): StreamWarning | [] => {
+    const own = settings[field];
+    const applied = settings.policy?.[field];
+    if (typeof own !== 'number' || applied?.source !== sourceOf(policy)) return [];
+    if (!overrides(own, applied.value)) return [];
+    return {
+      code: 'policy_overridden',
+      field,
+      causes: [field],
+      message: `its own ${field} ${formatSetting(field, own)} still applies, because the lower limit wins; to use the policy's, remove ${field} from the stream and from every program that declares it`,
+    };
+  });
 }
 
 /** The field of the first of these settings that the policy has, as it was written. */
