@@ -298,3 +298,16 @@ test('RS6: a view token reads the messages of its key', async ({ api, client }) 
   const { messages } = (await api.call('GET /v1/streams/s/messages?key=b', { headers })).json();
   expect(messages).toMatchObject([{ offset: 1, key: 'b' }]);
 });
+
+test('RS7: an AMQP 0-9-1 content type needs no slash, but must be ASCII', async ({
+  api,
+  client,
+}) => {
+  const channel = await (await startBroker(api)).open();
+  for (const contentType of ['protobuf', 'prötobuf'])
+    await send(channel, { key: 's', contentType }, 'a');
+  await client.subscribe(0, 's');
+  const [plain, other] = await client.take(2);
+  expect(plain.includes(properties(...Array(6).fill(NULL), symbol('protobuf')))).toBe(true);
+  expect(other.includes('tobuf')).toBe(false);
+});

@@ -128,12 +128,19 @@ function propertiesOf({ contentType }: WireRecord, stored: Properties): Item[] {
     namesQueue ? `/queues/${encodeURIComponent(replyTo)}` : replyTo,
   );
   items[PROPERTY_AT.correlation_id] = text(stored.correlation_id);
-  items[PROPERTY_AT.content_type] = contentType === BINARY_TYPE ? undefined : contentType;
+  items[PROPERTY_AT.content_type] =
+    contentType === BINARY_TYPE ? ownContentType(amqp) : contentType;
   items[PROPERTY_AT.content_encoding] = stored.content_encoding;
   items[PROPERTY_AT.timestamp] =
     timestamp === undefined ? timestamp : { json: String(timestamp), hint: 'T' };
   items[PROPERTY_AT.app_id] = text(stored.app_id);
   return items;
+}
+
+/** An AMQP 0-9-1 content type that is no media type, such as `protobuf`. A symbol can only hold ASCII. */
+function ownContentType(amqp: AmqpProperties | undefined): string | undefined {
+  const type = amqp?.content_type ?? '';
+  return /^[ -~]+$/.test(type) ? type : undefined;
 }
 
 function text(value: string | undefined): Scalar | undefined {
