@@ -210,3 +210,17 @@ base('RS12: an offset that has waited does not reach a recreated stream', async 
   await api.call('POST /v1/streams/s/messages?create=true', { body: 'unread' });
   expect(await client.query('queryOffset', 'c', 's')).toEqual([19, 0]);
 });
+
+test('RS18: a rewind warns that a stream client may undo or ignore it', async ({ api, client }) => {
+  await client.publish('abcd');
+  client.store('app', 's', 3);
+  await client.query('queryOffset', 'app', 's');
+
+  for (const next of [2, 1, 0]) {
+    const { warnings } = (
+      await api.call('PUT /v1/streams/s/consumers/app', { body: { next } })
+    ).json();
+    expect(warnings).toMatchObject([{ code: 'rewind_unprotected' }]);
+    expect(warnings[0].message.includes('set that to first')).toBe(next < 2);
+  }
+});

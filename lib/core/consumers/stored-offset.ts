@@ -21,6 +21,8 @@ export interface OffsetChange {
   readonly nowMs: number;
   /** For an `advance`: the latest `readerGeneration` that its reader got. */
   readonly generation?: number | undefined;
+  /** For a `set`: it is the commit of a reader whose protocol has no generation. */
+  readonly isCommit?: boolean | undefined;
 }
 
 export type OffsetOutcome =
@@ -90,7 +92,9 @@ export function changedOffset(
     writtenMs: change.nowMs,
     generation: generationAfter(before, change),
     hasUnfencedReader:
-      change.kind === 'set' ? before?.hasUnfencedReader === true : change.generation === undefined,
+      change.kind === 'set' && !change.isCommit
+        ? before?.hasUnfencedReader === true
+        : change.generation === undefined,
   };
 }
 

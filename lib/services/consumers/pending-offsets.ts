@@ -100,6 +100,7 @@ export class PendingOffsets {
         stream,
         name,
         kind: 'set',
+        isCommit: true,
         next: value,
         input,
       });

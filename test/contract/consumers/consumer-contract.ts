@@ -95,6 +95,18 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await commit(6, rewound)).toMatchObject({ kind: 'stored', stored: { next: 6 } });
     });
 
+    test('RS18: a commit by set leaves the next rewind unprotected', async () => {
+      await withMessages(9);
+      await save('set', 2);
+      await ports().consumers.save(STREAM_ID, C, { ...change('set', 5), isCommit: true });
+      await restart();
+
+      expect(await save('set', 4)).toMatchObject({
+        isRewind: true,
+        stored: { hasUnfencedReader: true },
+      });
+    });
+
     test('C1: concurrent advances leave the highest offset', async () => {
       await withMessages(99);
       const offsets = Array.from({ length: 99 }, (_, index) => ((index * 37) % 99) + 1);
