@@ -51,7 +51,7 @@ test.for([
   ['queues delete jobs --stage prod --region eu-west-1', 'stage prod in eu-west-1'],
   ['consumers seek orders audit 0', ENDPOINT],
   ['streams purge orders --token secret', ENDPOINT],
-])('the question of "%s" names %s, and no credential', async ([command, target]) => {
+])('DR9: the question of "%s" names %s, and no credential', async ([command, target]) => {
   fakeStage((action) =>
     action === 'GetCallerIdentity'
       ? xml({ Account: '123456789012' })

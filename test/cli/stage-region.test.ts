@@ -24,7 +24,7 @@ test.for([
   ['doctor', 'absent', 'absent', 'us-east-1'],
   ['remove --yes', 'absent', 'present', 'us-east-1'],
 ])(
-  '%s, with a stage %s in us-east-1 and %s in AWS_REGION, uses %s',
+  'DR10: %s, with a stage %s in us-east-1 and %s in AWS_REGION, uses %s',
   async ([command, inDefault, inOwn, expected]) => {
     vi.stubEnv('AWS_PROFILE', undefined);
     vi.stubEnv('AWS_ACCESS_KEY_ID', 'a');
