@@ -12,6 +12,14 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Client, connect } from '../../../lib/client/connect.ts';
 import { findStack, ownerOf, STACK } from '../../../scripts/local/deploy.ts';
 import { endpoint as receiver } from '../../support/push/calls.ts';
+import {
+  eventFile,
+  handledBy,
+  type PythonProcess,
+  QUAKES,
+  startPython,
+  succeeded,
+} from '../../support/python-examples.ts';
 import { runScript } from '../../support/run-script.ts';
 import { deployForwarder } from '../deployed/import-twice.ts';
 import { commandEnvironment } from './localstack.ts';
@@ -39,6 +47,10 @@ async function varve(...args: string[]): Promise<string> {
   const { code, output } = await runScript(command, commandEnvironment(endpoint)).result;
   expect(code, output).toBe(0);
   return output;
+}
+
+function python(...args: string[]): Promise<PythonProcess> {
+  return succeeded(startPython(args, { VARVE_URL: url }));
 }
 
 async function storedTexts(stream: string): Promise<string[]> {
@@ -69,6 +81,27 @@ test('a real file comes back unchanged', async () => {
   await varve('publish', 'airports', '--file', FILE, '--format=text');
 
   expect(await varve('read', 'airports', '--raw')).toBe(readFileSync(FILE, 'utf8'));
+});
+
+test('the producer, consumer and worker of the HTTP guide carry real events', async () => {
+  const events = QUAKES.slice(0, 250);
+  await client.stream('quakes').declare();
+
+  await python('producer.py', 'quakes', eventFile(events.slice(0, 100)));
+  const first = await python('consumer.py', 'quakes', 'audit', '--drain');
+  await python('producer.py', 'quakes', eventFile(events));
+  const second = await python('consumer.py', 'quakes', 'audit', '--drain');
+  await client.stream('quakes').group('shipping').declare({ start: -2 });
+  const worker = await python('worker.py', 'quakes', 'shipping', '--drain');
+
+  expect([first, second].flatMap(handledBy)).toEqual(events);
+  expect(worker.lines()).toEqual(events.slice(-2).map(({ id }) => `shipped order ${id}`));
+});
+
+test('the recipes for testing an application pass', async () => {
+  const recipes = await python('test_retention_and_delays.py');
+
+  expect(recipes.errors()).toContain('Ran 3 tests');
 });
 
 test('a group pushes to a function', async () => {

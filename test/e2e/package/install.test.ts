@@ -222,7 +222,7 @@ describe('from a tarball', () => {
   });
 
   fullTest('compiles the examples against its types and runs them on varve/server', async () => {
-    for (const name of ['orders.ts', 'worker.py', 'README.md'])
+    for (const name of ['orders.ts', 'worker.py', 'varve_http.py', 'README.md'])
       cpSync(join(ROOT, 'examples', name), at('tarball', name));
     writeFileSync(
       at('tarball/run.ts'),

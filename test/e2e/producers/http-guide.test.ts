@@ -1,0 +1,277 @@
+/** The Python programs of docs/http.md: their lint, their shared call(), the worker and the push receiver. */
+import { delimiter, dirname } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
+import { type Client, connect } from '../../../lib/client/connect.ts';
+import { pythonTool, run } from '../../../scripts/local/tools.ts';
+import { startCuttingProxy } from '../../support/client/cutting-proxy.ts';
+import { AWS, verifyingProxy } from '../../support/http/verifying-proxy.ts';
+import { endpoint } from '../../support/push/calls.ts';
+import {
+  EXAMPLES,
+  eventFile,
+  handledBy,
+  type PythonProcess,
+  startPython,
+  succeeded,
+} from '../../support/python-examples.ts';
+import { type ServerProcess, startServerProcess } from '../../support/server-process.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { readSource } from '../../tidy/source-files.ts';
+
+/** The page that shows each program. */
+const PAGES: Record<string, string> = {
+  'producer.py': 'docs/http.md',
+  'consumer.py': 'docs/http.md',
+  'worker.py': 'docs/http.md',
+  'receiver.py': 'docs/http.md',
+  'test_retention_and_delays.py': 'docs/localstack.md',
+};
+const PROGRAMS = Object.keys(PAGES);
+const PACKAGES = ['ruff==0.17.8', 'botocore==1.43.106', 'standardwebhooks==1.4.2'];
+const EVENTUALLY = { timeout: 60_000 };
+const SIGNING = { ...AWS, VARVE_SIGN: 'lambda' };
+
+let server: ServerProcess;
+let client: Client;
+/** Selects the Python that has the packages. */
+let PATH: string;
+
+beforeAll(async () => {
+  const mypy = await pythonTool({ name: 'mypy', version: '2.5.0', extras: PACKAGES });
+  PATH = [dirname(mypy), process.env['PATH']].join(delimiter);
+  const folder = temporaryFolder();
+  server = await startServerProcess({ data: folder.path });
+  client = connect({ url: server.url });
+  return async () => {
+    await server.end();
+    folder[Symbol.dispose]();
+  };
+}, 300_000);
+
+function python(args: readonly string[], env: NodeJS.ProcessEnv = {}): PythonProcess {
+  return startPython(args, { PATH, VARVE_URL: server.url, ...env });
+}
+
+function script(code: string, env?: NodeJS.ProcessEnv): PythonProcess {
+  return python(['-c', `from varve_http import *\n${code}`], env);
+}
+
+async function failure(program: PythonProcess): Promise<string> {
+  expect(await program.exitCode).toBe(1);
+  return program.errors();
+}
+
+/** Creates a stream with these events, and its group `g`. */
+async function groupWith(
+  stream: string,
+  events: readonly object[],
+): Promise<ReturnType<Client['group']>> {
+  await client.stream(stream).publish(
+    events.map((json) => ({ json })),
+    { create: true },
+  );
+  const group = client.group({ stream, name: 'g' });
+  await group.declare({ maxAttempts: 1 });
+  return group;
+}
+
+test('the programs pass ruff and mypy', async () => {
+  const check = (tool: string, ...flags: string[]): Promise<void> =>
+    run(tool, [...flags, 'varve_http.py', ...PROGRAMS], { cwd: EXAMPLES, env: { PATH } });
+  const ruff = ['--no-cache', '--line-length=120', '--target-version=py310'];
+
+  await check('ruff', 'check', '--extend-select=E,F,B,I,UP,BLE', ...ruff);
+  await check('ruff', 'format', '--diff', ...ruff);
+  await check('mypy', '--strict', '--ignore-missing-imports', '--cache-dir=/dev/null');
+});
+
+test.for(PROGRAMS)('the guide shows %s as it is', (name) => {
+  const { text } = readSource(`examples/${name}`);
+  const start = text.indexOf('\nimport ');
+  const end = text.indexOf('\n\nif __name__');
+
+  expect(readSource(PAGES[name]).text).toContain(`\`\`\`python${text.slice(start, end)}\`\`\``);
+});
+
+test('the recipes for testing an application pass on a folder', async () => {
+  const recipes = await succeeded(python(['test_retention_and_delays.py']));
+
+  expect(recipes.errors()).toContain('Ran 3 tests');
+});
+
+test('the AWS SDK accepts the signatures of the producer, the consumer and the worker', async () => {
+  const stream = 'eu/orders: Zoë';
+  await groupWith(stream, [{ id: 1 }]);
+  await using proxy = await verifyingProxy(server.url);
+  const env = { ...SIGNING, VARVE_URL: `http://127.0.0.1:${proxy.address().port}/` };
+  const consume = ['consumer.py', stream, 'Ada L+:/*~é', '--drain'];
+
+  await succeeded(python(['producer.py', stream, eventFile([{ id: 2 }])], env));
+  const consumer = await succeeded(python(consume, env));
+  const worker = await succeeded(python(['worker.py', stream, 'g', '--drain'], env));
+
+  expect(handledBy(consumer)).toEqual([{ id: 1 }, { id: 2 }]);
+  expect(worker.lines()).toEqual(['shipped order 1', 'shipped order 2']);
+  expect(await failure(python(consume, { ...env, AWS_SECRET_ACCESS_KEY: 'wrong' }))).toMatch(
+    /^bad_gateway: 403/,
+  );
+});
+
+test('call() signs the query that botocore derives from the same parameters', async () => {
+  const code = `from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
+query = {"key": "Ada L+é/&=*~", "from": "ts:2026-11-29T10:00:00Z", "from_default": "", "generation": -2}
+for request in AWSRequest("GET", "/" + query_string(query)), AWSRequest("GET", "/", params=query):
+    print(SigV4Auth(None, "lambda", "eu-west-1").canonical_query_string(request))`;
+
+  const [signed, canonical] = (await succeeded(script(code, SIGNING))).lines();
+
+  expect(canonical).toContain('Ada%20L');
+  expect(signed).toBe(canonical);
+});
+
+test.for([
+  ['none', 2],
+  ['possible', 1],
+] as const)(
+  'P7: after side_effects %s, call() has sent a publish without keys %i times',
+  async ([effects, count]) => {
+    const problem = {
+      code: 'unavailable',
+      message: 'busy',
+      retryable: true,
+      side_effects: effects,
+    };
+    const service = await endpoint((response) => {
+      if (service.received.length > 1) return response.end('{}');
+      const headers = { 'content-type': 'application/problem+json' };
+      return response.writeHead(503, headers).end(JSON.stringify(problem));
+    });
+
+    await script('call("POST", "/", body={})', { VARVE_URL: service.url, VARVE_TOKEN: 't' })
+      .exitCode;
+
+    expect(service.received).toHaveLength(count);
+    expect(service.received[0].headers.authorization).toBe('Bearer t');
+  },
+);
+
+test('the producer stops at a redirect, a missing stream and an event without an id', async () => {
+  const moved = await endpoint((response) =>
+    response.writeHead(302, { location: server.url }).end(),
+  );
+  const produce = (event: object, env?: NodeJS.ProcessEnv): Promise<string> =>
+    failure(python(['producer.py', 'missing', eventFile([event])], env));
+
+  expect(await produce({ id: 1 }, { VARVE_URL: moved.url })).toMatch(/^bad_gateway: 302/);
+  expect(await produce({ id: 1 })).toMatch(/^stream_not_found/);
+  expect(await produce({ id: null })).toContain('needs a unique "id"');
+});
+
+test('the worker handles each job once when every first response is lost, and nacks a failure', async () => {
+  const group = await groupWith('jobs', [{ id: 1 }, {}, { id: 3 }]);
+  let requests = 0;
+  const cutAfter = (): number | undefined => (requests++ % 2 === 0 ? 0 : undefined);
+  await using proxy = await startCuttingProxy({ port: server.port, cutAfter });
+
+  const worker = await succeeded(
+    python(['worker.py', 'jobs', 'g', '--drain'], { VARVE_URL: proxy.url }),
+  );
+
+  expect(worker.lines()).toEqual(['shipped order 1', 'shipped order 3']);
+  expect(await group.describe()).toMatchObject({ inflight: 0, dead: 1 });
+});
+
+test('the worker declares its default group, and reports deleted jobs', async () => {
+  const stream = client.stream('shop-shipments');
+  await stream.declare();
+  await succeeded(python(['worker.py', '--drain']));
+  await stream.publish([{ json: { id: 1 } }, { json: { id: 2 } }]);
+  await stream.trim(1);
+
+  const worker = await succeeded(python(['worker.py', '--drain']));
+
+  expect(worker.lines()).toEqual(['shipped order 2']);
+  expect(worker.errors()).toContain('deleted before they were processed');
+});
+
+test('the worker extends the lease of a long job, and tells the job when its claim is lost', async () => {
+  const group = await groupWith('long', [{ id: 1 }]);
+  const worker = script(`import worker
+worker.LEASE_SECONDS = 4
+worker.ship = lambda order, lost: print(lost.wait())
+worker.work("long", "g", True)`);
+  const leaseEnd = async (): Promise<number | undefined> => {
+    const response = await fetch(`${server.url}/v1/streams/long/groups/g/members`);
+    return (await response.json()).items[0]?.until;
+  };
+
+  await expect.poll(leaseEnd, EVENTUALLY).toBeDefined();
+  const first = await leaseEnd();
+  await expect.poll(leaseEnd, EVENTUALLY).toBeGreaterThan(first);
+  await group.seek('next');
+
+  expect((await succeeded(worker)).lines()).toEqual(['True']);
+  expect(worker.errors()).toContain('claim_lost');
+});
+
+function secretOf(text: string): string {
+  return `whsec_${Buffer.alloc(32, text).toString('base64')}`;
+}
+
+async function startReceiver(): Promise<PythonProcess & { readonly url: string }> {
+  const receiver = python(['receiver.py', '0'], { SECRET: secretOf('own') });
+  await expect.poll(receiver.errors, EVENTUALLY).toContain('listening on');
+  return { ...receiver, url: /http:\S+/.exec(receiver.errors())[0] };
+}
+
+test('the receiver fails only a bad message, and gets those behind it again', async () => {
+  const group = await groupWith('pushed', [{ id: 1 }, {}, { id: 3 }]);
+  await group.update({ maxAttempts: 4, backoff: { base: '1h', cap: '1h' } });
+  const { url, lines } = await startReceiver();
+
+  await group.push.set({ url, format: 'batch', secrets: [secretOf('own')], concurrency: 1 });
+
+  await expect.poll(lines, EVENTUALLY).toEqual(['received order 1', 'received order 3']);
+  await expect.poll(() => group.describe(), EVENTUALLY).toMatchObject({ inflight: 0, ready: 1 });
+});
+
+test('the receiver returns the rest of a batch when its time runs short', async () => {
+  const code = `import datetime, io, receiver
+receiver.time.monotonic = iter([0, 1, 16]).__next__
+messages = [{"id": name, "json": {"id": name}} for name in "abc"]
+body = json.dumps({"timeout_ms": 30000, "messages": messages})
+now = datetime.datetime.now(datetime.timezone.utc)
+print(json.dumps(receiver.respond({
+    "CONTENT_LENGTH": len(body),
+    "wsgi.input": io.BytesIO(body.encode()),
+    "HTTP_WEBHOOK_ID": "call",
+    "HTTP_WEBHOOK_TIMESTAMP": str(int(now.timestamp())),
+    "HTTP_WEBHOOK_SIGNATURE": receiver.WEBHOOK.sign("call", now, body),
+})))`;
+
+  const [handled, response] = (await succeeded(script(code, { SECRET: secretOf('own') }))).lines();
+
+  expect(handled).toBe('received order a');
+  expect(JSON.parse(response)).toEqual([
+    '200 OK',
+    { batchItemFailures: [{ itemIdentifier: 'b', unstarted: true }], keepsOrder: true },
+  ]);
+});
+
+test.for([
+  [401, 'batch', 'other'],
+  [503, 'raw', 'own'],
+] as const)(
+  'the receiver answers %i to the format %s with the %s secret',
+  async ([status, format, secret]) => {
+    const group = await groupWith(`refused-${status}`, [{ id: 1, messages: [] }]);
+    const { url, lines, errors } = await startReceiver();
+
+    await group.push.set({ url, format, secrets: [secretOf(secret)] });
+
+    await expect.poll(errors, EVENTUALLY).toContain(`HTTP/1.1" ${status}`);
+    await group.delete();
+    expect(lines()).toEqual([]);
+  },
+);
