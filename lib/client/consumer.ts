@@ -10,7 +10,7 @@ import type { Duration } from './duration.ts';
 import { type ReadFilterOptions, sourceHeader } from './filter.ts';
 import { jsonRequest } from './json-request.ts';
 import { decodedAnswer } from './message-object.ts';
-import { reportWarning, type Warn, warnOnConsole } from './options.ts';
+import { type Warn, warnOnConsole } from './options.ts';
 import { integer, loadPage, type Page, type PageQuery } from './page.ts';
 import { Poller, type Polling } from './polling.ts';
 import {
@@ -93,9 +93,7 @@ export class Consumer {
   /** Overwrites the offset, even with a lower one. Returns the stored offset, as {@link ack} does. */
   async set(next: number): Promise<number> {
     this.#forgetEndedReader();
-    const stored = await this.#request('PUT', this.#path, { body: { next } });
-    reportWarning(stored, 'rewind_unprotected', this.#tools.warn);
-    return stored.next;
+    return (await this.#request('PUT', this.#path, { body: { next } })).next;
   }
 
   /**
