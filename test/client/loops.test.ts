@@ -1,5 +1,6 @@
 /** How `work` shares and acknowledges messages, and how `consume` handles outages and stops. */
 import { expect, vi } from 'vitest';
+import { ClaimSize } from '../../lib/client/claim-size.ts';
 import { Nack } from '../../lib/client/nack.ts';
 import { systemTimer } from '../../lib/client/timer.ts';
 import { inProcess } from '../support/api-test.ts';
@@ -150,7 +151,7 @@ test.for([
 test('claims grow while the handler is fast and shrink when it slows down', async ({ api }) => {
   let now = 0;
   const sizes = [];
-  const { group, stop } = await setUp(api, 287, {
+  const { group, stop } = await setUp(api, 587, {
     timer: { ...systemTimer, now: () => now },
     fetch: (url, init) => {
       if (url.includes('/receive')) sizes.push(JSON.parse(Buffer.from(init.body)).max);
@@ -160,11 +161,48 @@ test('claims grow while the handler is fast and shrink when it slows down', asyn
 
   await group.work(
     ({ offset }) => {
-      if (offset >= 185) now += 1_000;
-      if (offset === 286) stop.abort();
+      if (offset >= 335) now += 1_000;
+      if (offset === 586) stop.abort();
     },
     { signal: stop.signal },
   );
 
-  expect(sizes).toEqual([1, 4, 16, 64, 100, 100, 1, 1]);
+  expect(sizes).toEqual([1, 4, 16, 64, 250, 250, 1, 1]);
+});
+
+test.for([
+  { ms: 10, partitions: 1, size: 250 },
+  { ms: 10, partitions: 8, size: 500 },
+  { ms: 100, partitions: 8, size: 100 },
+])(
+  'after 400 concurrent handlers of $ms ms on $partitions partitions, a claim has $size',
+  ({ ms, partitions, size }) => {
+    let now = 0;
+    const claimSize = new ClaimSize({ now: () => now });
+    const onFinished = claimSize.measure(partitions);
+    now += ms;
+    for (let count = 0; count < 400; count++) onFinished();
+
+    expect(claimSize.next(1)).toBe(size);
+  },
+);
+
+test('a follower that polls takes as many messages a page as when it catches up', async ({
+  api,
+}) => {
+  const limits = [];
+  const { varve } = await setUp(api, 1, {
+    polling: { mode: 'short' },
+    fetch: (url, init) => {
+      if (init.method === 'GET' && url.includes('/messages'))
+        limits.push(new URL(url).searchParams.get('limit'));
+      return fetchOf(api)(url, init);
+    },
+  });
+  for await (const { offset } of varve.stream('s').follow({ from: 0 })) {
+    if (offset === 1) break;
+    await varve.stream('s').publish({ text: 'live' });
+  }
+
+  expect(limits).toEqual(['10000', '10000']);
 });

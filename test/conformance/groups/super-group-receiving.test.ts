@@ -150,6 +150,21 @@ describe.each(STORES)('a receive on a super stream, in %s', (store) => {
     expect(await settle(api, ['ack', { claim: elsewhere }])).toEqual(LOST);
   });
 
+  test('S2 SS6: large claims take the partitions in turn, and a retry finds its claim', async ({
+    api,
+  }) => {
+    await declareSuperGroup(api);
+    for (const partition of [0, 1, 2]) await fill(api, partition, 303);
+    let previous = await take(api, 'A', { max: 101 });
+    for (let at = 0; at < 6; at++) {
+      const request = { max: 101, request_id: `r${at}`, settle: { claim: previous.claim } };
+      const next = await take(api, 'A', request);
+      expect(next.partition).toBe((previous.partition + 1) % 3);
+      expect(await take(api, 'A', request)).toMatchObject({ claim: next.claim });
+      previous = next;
+    }
+  });
+
   test('S2 SS6: rotates through the partitions, even with settle', async ({ api }) => {
     await declareSuperGroup(api);
     for (const partition of [0, 1, 2]) await fill(api, partition, 200);
