@@ -1,4 +1,4 @@
-/** Counters for data loss, commit recovery and express storage, and the gauge of the table's layout. */
+/** Counters for data loss, commit recovery, express storage and derived bundles, and the gauge of the table's layout. */
 import type { LayoutState } from '../ports/layout.ts';
 import type { Counter, Meter } from '../ports/meter.ts';
 
@@ -6,6 +6,7 @@ export interface StoreMetrics {
   readonly lostObjects: Counter;
   readonly auditErrors: Counter;
   readonly expressWrites: Counter;
+  readonly derivedBundles: { readonly written: Counter; readonly abandoned: Counter };
   readonly lostResponses: { readonly [Outcome in RecoveryOutcome]: Counter };
 }
 
@@ -16,6 +17,11 @@ export function createStoreMetrics(meter: Meter): StoreMetrics {
   const recoveries = meter.counters({
     name: 'varve_lost_answers_total',
     help: 'Commits whose response was lost, by recovered outcome.',
+    labels: ['outcome'],
+  });
+  const derivedBundles = meter.counters({
+    name: 'varve_aws_derived_bundles_total',
+    help: 'Derived bundles of busy streams: written, or abandoned because S3 failed or was slow.',
     labels: ['outcome'],
   });
   return {
@@ -31,6 +37,10 @@ export function createStoreMetrics(meter: Meter): StoreMetrics {
       name: 'varve_aws_express_writes_total',
       help: 'Commits written to the table instead of S3.',
     }),
+    derivedBundles: {
+      written: derivedBundles.with({ outcome: 'written' }),
+      abandoned: derivedBundles.with({ outcome: 'abandoned' }),
+    },
     lostResponses: {
       stored: recoveries.with({ outcome: 'stored' }),
       absent: recoveries.with({ outcome: 'absent' }),

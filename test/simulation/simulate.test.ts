@@ -31,15 +31,13 @@ test('Q5 Q10 DL6: a queue accounts for every message under faults', async () => 
   expect(code).toBe(0);
 });
 
-test('T11: the simulation reaches a resumed scan, and detects a fault in it', async () => {
-  const { code, output } = await simulate(
-    '--scenario',
-    'collecting',
-    '--mutation',
-    'resumed-scan-skipped',
-  );
+test.for([
+  ['T11: the simulation reaches a resumed scan', 'collecting', 'resumed-scan-skipped'],
+  ['T26: the simulation reads a derived bundle', 'deriving', 'derived-reversed'],
+])('%s, and detects a fault in it', async ([, scenario, mutation]) => {
+  const { code, output } = await simulate('--scenario', scenario, '--mutation', mutation);
 
-  expect(output).toMatch(/^seed \d+ of collecting/m);
+  expect(output).toMatch(new RegExp(`^seed \\d+ of ${scenario}`, 'm'));
   expect(output).not.toContain('PROGRAM_FAILED');
   expect(code).toBe(1);
 });

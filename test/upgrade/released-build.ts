@@ -11,10 +11,13 @@ export function isUnavailable(commit: string): boolean {
   return isMissing && !process.env['CI'];
 }
 
-export function unpackRelease(commit: string): ReturnType<typeof temporaryFolder> {
+export function unpackRelease(
+  commit: string,
+  paths = ['lib', 'package.json'],
+): ReturnType<typeof temporaryFolder> {
   const released = temporaryFolder();
   const archive = join(released.path, 'released.tar');
-  execFileSync('git', ['archive', '-o', archive, commit, 'lib', 'package.json'], { cwd: ROOT });
+  execFileSync('git', ['archive', '-o', archive, commit, ...paths], { cwd: ROOT });
   execFileSync('tar', ['-xf', archive], { cwd: released.path });
   symlinkSync(join(ROOT, 'node_modules'), join(released.path, 'node_modules'));
   return released;

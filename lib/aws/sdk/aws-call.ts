@@ -6,6 +6,7 @@
  */
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import { jittered } from '../shared/jitter.ts';
 import { AttemptTimeout, errorOf, type Failure, failureOf } from './aws-error.ts';
 import type { AwsMetrics, AwsService, OperationMetrics } from './aws-metrics.ts';
@@ -14,6 +15,8 @@ export interface AwsRequest<Result> {
   /** `none` includes invisible effects, such as an object that nothing references yet. */
   readonly effect: 'none' | 'repeatable' | 'once';
   readonly failsIfThrottled?: boolean | undefined;
+  /** Ends the open attempt and all retries. Only for a request whose effect is `none`. */
+  readonly signal?: AbortSignal | undefined;
   send(signal: AbortSignal): Promise<Result>;
   /** Converts an expected service error, such as a failed condition, to a result. */
   recover?(error: unknown): { readonly response: Result } | undefined;
@@ -28,8 +31,10 @@ export interface AwsCalls {
   operation(service: AwsService, name: string): AwsOperation;
   /** Backs off before resending the unprocessed part of a batch. `round` starts at 1. */
   pause(round: number): Promise<void>;
-  /** The elapsed time at which DynamoDB last throttled a request. */
-  throttledMs(): number;
+  /** The elapsed time at which DynamoDB last throttled a request, or a read. */
+  throttledMs(only?: 'read'): number;
+  /** DynamoDB throttles part of a batch read without an error. */
+  recordThrottledRead(): void;
   /** Fails all requests that are waiting to retry. */
   close(): void;
 }
@@ -90,7 +95,7 @@ export function createAwsCalls({
   retries = REQUEST_RETRIES,
 }: AwsCallOptions): AwsCalls {
   const closing = new AbortController();
-  let throttledMs = Number.NEGATIVE_INFINITY;
+  const throttledMs = { any: Number.NEGATIVE_INFINITY, read: Number.NEGATIVE_INFINITY };
 
   async function run<Result>(operation: Operation, request: AwsRequest<Result>): Promise<Result> {
     const startMs = clock.elapsedMs();
@@ -137,6 +142,7 @@ export function createAwsCalls({
       end('done');
       return { kind: 'responded', response };
     } catch (cause) {
+      if (request.signal?.aborted) throw unavailableError(`${operation.name} was aborted`);
       const recovered = request.recover?.(cause);
       if (recovered !== undefined) {
         end('refused');
@@ -145,9 +151,14 @@ export function createAwsCalls({
       const failure = failureOf(cause);
       end(failure.outcome);
       if (failure.outcome === 'throttled' && operation.service === 'dynamodb')
-        throttledMs = clock.elapsedMs();
+        recordThrottled(request);
       return { kind: 'failed', failure, cause };
     }
+  }
+
+  function recordThrottled({ effect }: AwsRequest<unknown>): void {
+    throttledMs.any = clock.elapsedMs();
+    if (effect === 'none') throttledMs.read = throttledMs.any;
   }
 
   return {
@@ -157,7 +168,10 @@ export function createAwsCalls({
     },
     pause: (round) =>
       clock.wait(jittered(backoffMs(BACKOFFS.later, round), random), closing.signal),
-    throttledMs: () => throttledMs,
+    throttledMs: (only) => throttledMs[only ?? 'any'],
+    recordThrottledRead() {
+      throttledMs.read = clock.elapsedMs();
+    },
     close: () => closing.abort(),
   };
 }
@@ -168,18 +182,20 @@ async function withTimeout<Result>(
   limitMs: number,
   request: AwsRequest<Result>,
 ): Promise<Result> {
+  request.signal?.throwIfAborted();
   const abort = new AbortController();
-  let cancel = () => {};
-  const late = new Promise<never>((_, reject) => {
-    cancel = clock.alarm(limitMs, () => {
-      reject(new AttemptTimeout());
-      abort.abort();
-    });
-  });
+  const late = Promise.withResolvers<never>();
+  const end = (): void => {
+    late.reject(new AttemptTimeout());
+    abort.abort();
+  };
+  const cancel = clock.alarm(limitMs, end);
+  request.signal?.addEventListener('abort', end);
   try {
-    return await Promise.race([request.send(abort.signal), late]);
+    return await Promise.race([request.send(abort.signal), late.promise]);
   } finally {
     cancel();
+    request.signal?.removeEventListener('abort', end);
   }
 }
 

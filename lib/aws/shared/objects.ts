@@ -1,6 +1,6 @@
 /**
  * The object store interface. Each object is written once under a unique name and never modified
- * (PROTOCOL, invariant 3). Failures throw StoreError.
+ * (PROTOCOL, invariant 3). Failures throw StoreError, and so does a request whose signal aborts.
  */
 import { type Ulid, ulidTimeMs } from '../../format/ulid.ts';
 import { type StoreError, unavailableError } from '../../ports/store-error.ts';
@@ -29,9 +29,9 @@ export interface Objects {
   /**
    * Succeeds if the object exists, since only an earlier attempt of this put can have written it.
    */
-  put(name: string, bytes: Uint8Array): Promise<void>;
+  put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void>;
 
-  get(name: string): Promise<Uint8Array | undefined>;
+  get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
 
   /** Reads [start, end). `end` must not exceed the object's size. */
   getRange(

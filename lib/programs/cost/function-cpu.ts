@@ -8,6 +8,12 @@ export const CPU_MS = {
   request: 4,
   /** Mostly in the SDK and Node's HTTP client. */
   storeCall: 1.4,
+  /** Each item in the response to a batch read or a query. */
+  item: 0.05,
+  /** A call of a push target, without its messages. */
+  targetCall: 0.7,
+  pushedMessage: 0.02,
+  sentKib: 0.03,
   init: { api: 200, other: 140 },
   /** The extra time of an instance's first invocation, for compilation and handshakes. */
   firstInvocation: { api: 100, other: 140 },

@@ -35,6 +35,8 @@ export const OPERATION_UNITS = {
   publish: units({ puts: 1, writeUnits: 1 }),
   /** Once for every {@link PUBLISHES_PER_SPILL} publishes: the index item, and the tail without its refs. */
   spill: units({ writeUnits: 2 }),
+  /** For each spill of a busy stream. The publisher has its own chunk cached. */
+  derivedBundle: units({ puts: 1, gets: 15 }),
   /** Replaces the PUT of an express publish of up to 1 KiB: writes and deletes its item. */
   expressChunk: units({ writeUnits: 2 }),
   /** A flush's read of one item, or of up to 4 KiB of items in one of 16 partitions. */

@@ -24,17 +24,19 @@ const QUIET_SECONDS = 0.25;
 const POLLS_PER_SECOND = { idle: 10, busy: 1_000 / 70 };
 const BUSY_SECONDS = 0.5;
 const CLAIMING_SECONDS = 9 * 60;
-/** A publish's GET, and its share of the claims and polls. The fleet model counts them. */
-const REQUESTS_PER_PUBLISH = 1.3;
+/** A publish's share of a runner's CPU time, in requests, as fitted to the fleet model. */
+const REQUESTS_PER_PUBLISH = { readAlone: 1.17, readWithOthers: 0.14, eachTarget: 0.13 };
 
 /** The time that a runner computes for each request that it sends. */
 function requestMs({ pushMemoryMb = PUSH_MEMORY_MB }: Workload): number {
   return elapsedMs(CPU_MS.storeCall, pushMemoryMb);
 }
 
-/** The publishes a second that one runner can read from S3. */
-export function runnerCeiling(workload: Workload): number {
-  return 1_000 / (REQUESTS_PER_PUBLISH * requestMs(workload));
+/** The publishes a second that one runner can push. `sharesReads`: they are express, or in derived bundles. */
+export function runnerCeiling(workload: Workload, sharesReads: boolean): number {
+  const { readAlone, readWithOthers, eachTarget } = REQUESTS_PER_PUBLISH;
+  const requests = (sharesReads ? readWithOthers : readAlone) + eachTarget * copiesOf(workload);
+  return 1_000 / (requests * requestMs(workload));
 }
 
 export function pushUsage(workload: Workload): PushUsage {

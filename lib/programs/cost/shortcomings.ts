@@ -11,7 +11,7 @@ import { kinesisOnDemand } from './peer-bills.ts';
 import { INTERNET_GIB } from './prices.ts';
 import { runnerCeiling } from './push-usage.ts';
 import { STORE_LATENCY } from './store-latency.ts';
-import { isExpress, varveBill } from './varve-bill.ts';
+import { derivedUsageOf, isExpress, isPacked, varveBill } from './varve-bill.ts';
 import { publishRate, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
 import { batchMax, type Workload } from './workload.ts';
 
@@ -31,7 +31,9 @@ export function shortcomings(
     ...internetReaders(workload, own),
     ...batching(workload, own),
     ...singleMessages(workload),
-    ...(isExpress(workload) ? [] : [latency(workload), ...slowRunner(workload)]),
+    ...(isExpress(workload) ? [] : [latency(workload)]),
+    ...busyStream(workload),
+    ...slowRunner(workload),
     ...tooFast(workload),
     workload.push
       ? 'The push runner is billed while a target works, unlike an SQS event source mapping. The targets themselves and their retries are not in the bill.'
@@ -83,7 +85,8 @@ function singleMessages(workload: Workload): readonly string[] {
 /** Returns undefined if Kinesis is never cheaper. Counts only Varve's per-message costs. */
 export function kinesisBreakEven(workload: Workload): number | undefined {
   const single = { ...workload, batch: 1, streams: 1 };
-  const many = { ...single, messagesPerSecond: 1e6 };
+  // The break-even is far below the rate at which a stream pays for derived bundles.
+  const many = { ...single, messagesPerSecond: 20 };
   const perMessage = (bill: (of: Workload) => Bill) => {
     const least = { ...single, messagesPerSecond: 1 };
     const more = volumeOf(many).messages - volumeOf(least).messages;
@@ -102,8 +105,21 @@ function latency({ memoryMb }: Workload): string {
   return `An acknowledgement waits for S3: median ${publish} ms, p99 above ${s3Put.p99Ms} ms; a reader at the tail waits another ${read} ms. Kinesis and SQS take tens of ms.`;
 }
 
+function isMostlyBundled(workload: Workload): boolean {
+  return derivedUsageOf(workload).share >= 0.5;
+}
+
+/** The packer's saved requests make up for half of the price. */
+function busyStream(workload: Workload): readonly string[] {
+  if (!isMostlyBundled(workload)) return [];
+  return [
+    `Above about 60 publishes per second, a stream writes derived bundles so that its consumers keep up. They add about ${isPacked(workload) ? 5 : 11}% to the price of publishing, which the bill includes, and 110 ms to the p99 of an acknowledgement. Larger batches avoid them, and so does --auto-express all for small messages.`,
+  ];
+}
+
 function slowRunner(workload: Workload): readonly string[] {
-  const ceiling = Math.round(runnerCeiling(workload) / 10) * 10;
+  const sharesReads = isExpress(workload) || isMostlyBundled(workload);
+  const ceiling = Math.round(runnerCeiling(workload, sharesReads) / 10) * 10;
   if (!workload.push || publishRate(workload) <= ceiling) return [];
   return [
     `Push falls behind above about ${ceiling} publishes per second on one stream, because CPU time limits it; use larger batches, or raise --push-memory up to 1769.`,

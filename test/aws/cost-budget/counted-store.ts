@@ -76,6 +76,8 @@ function openOn({ chance, ...parts }: Parts): CountedStore {
     async costOf(run) {
       const [before, calls] = [table.costs.length, { ...objects.calls }];
       await run();
+      // A server writes a derived bundle after its response.
+      await new Promise(setImmediate);
       const costs = table.costs.slice(before);
       return {
         puts: objects.calls.put - calls.put,

@@ -86,6 +86,8 @@ describe('a segment', () => {
     const store = await openSegments({ publishes });
     await store.clock.advance(FIVE_SECONDS_MS);
     const items = Math.ceil(publishes / 16);
+    // Each full index item but the first has a derived bundle.
+    const bundles = Math.max(Math.floor(publishes / 16) - 1, 0);
 
     expect(await store.costOf(() => run(store))).toEqual(
       sumUnits([
@@ -93,7 +95,7 @@ describe('a segment', () => {
         [keepSegments, 1],
         [packSegment, 1],
         [packPiece, 1],
-        [newChunk, publishes],
+        [newChunk, publishes - 15 * bundles],
         // Index items after the first need one more read.
         [tailRead, items > 1 ? 1 : 0],
       ]),
@@ -177,8 +179,10 @@ describe('the active segment', () => {
     const store = await openActive();
     await publishAndDraft(store);
 
+    // The first index item follows a pause, and the others have derived bundles.
+    const objects = PUBLISHES_PER_SPILL + MESSAGES_PER_TASK / PUBLISHES_PER_SPILL - 1;
     expect(await publishAndDraft(store)).toEqual(
-      sumUnits([MAINTENANCE_PASSES, [draftStep, 1], [newChunk, MESSAGES_PER_TASK]]),
+      sumUnits([MAINTENANCE_PASSES, [draftStep, 1], [newChunk, objects]]),
     );
   });
 });

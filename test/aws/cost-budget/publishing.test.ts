@@ -64,6 +64,8 @@ test('every 16th publish spills the tail: two units, so an eighth for each publi
     sumUnits([
       [publish, publishes],
       [spill, 10],
+      // The clock stands still, so the stream is busy. This process has every chunk cached.
+      [{ ...OPERATION_UNITS.derivedBundle, gets: 0 }, 9],
       [OPERATION_UNITS.draftTask, 1],
     ]),
   );
@@ -156,4 +158,19 @@ test('a publish rejected from cached state costs no PUT and no write unit', asyn
   const fenced = appendTo(store, { fencingToken: 'another' });
 
   expect(await store.costOf(() => store.log.commit([fenced]))).toEqual(firstContact);
+});
+
+test('the 16th publish to a busy stream also writes a derived bundle', async () => {
+  const store = await openStream();
+  await publishTimes(store, 2 * PUBLISHES_PER_SPILL - 1);
+  const other = store.another();
+  await other.log.tail(STREAM);
+
+  expect(await other.costOf(() => publishTimes(other, 1))).toEqual(
+    sumUnits([
+      [publish, 1],
+      [spill, 1],
+      [OPERATION_UNITS.derivedBundle, 1],
+    ]),
+  );
 });

@@ -1,70 +1,26 @@
 /** Real events go singly through the built functions. It counts requests, because the emulator's timing says nothing. */
-import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { copyFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { expect, test, vi } from 'vitest';
 import { loadKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
 import { draftListKey, keyIndexListKey } from '../../../lib/aws/shared/table-key.ts';
-import { connect } from '../../../lib/client/connect.ts';
 import { keyIndexPrefix, segmentPrefix } from '../../../lib/format/object-key.ts';
-import { buildFunctions } from '../../../scripts/build-functions.ts';
-import { loadQuakes, parseQuake } from '../../demo/quakes.ts';
-import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
-import { installRuntime, startFunctionUrl } from '../../support/lambda/lambda-runtime.ts';
-import { range } from '../../support/read/read-steps.ts';
+import { createAwsStore } from '../../support/aws/aws-store.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { countGets, deploy, loadEvents } from './built-stage.ts';
 
 const EVENTS_PER_RUN = 500;
 const KEY = 'Nevada';
 const SEALED_SEGMENTS = 12;
 const SEGMENT_EVENTS = 40;
-const CONTEXT = { awsRequestId: 'test', getRemainingTimeInMillis: () => 55_000 };
-
-/** Every call of `start` loads an instance with empty caches. */
-async function deploy({ bucket, table }, outdir) {
-  const environment = { ...EMULATOR_ENVIRONMENT, VARVE_BUCKET: bucket, VARVE_TABLE: table };
-  for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
-  const log = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
-  onTestFinished(() => {
-    log.mockRestore();
-    vi.unstubAllEnvs();
-  });
-  installRuntime();
-  await buildFunctions({ outdir });
-  let instances = 0;
-  const start = (name) => {
-    const copy = join(outdir, `${name}-${instances++}.cjs`);
-    copyFileSync(join(outdir, `${name}.cjs`), copy);
-    return createRequire(import.meta.url)(copy).handler;
-  };
-  return {
-    maintain: () => start('maintain')({}, CONTEXT),
-    async coldStream() {
-      const front = await startFunctionUrl(start('api'));
-      onTestFinished(() => front.close());
-      return connect({ url: front.url }).stream('quakes');
-    },
-  };
-}
-
-async function loadEvents() {
-  const quakes = await loadQuakes();
-  return range(0, 2 * quakes.count)
-    .map((offset) => quakes.body(offset))
-    .map((text) => ({ key: parseQuake(text).place.split(', ').at(-1), text }));
-}
 
 async function costOfRead(stream, selection) {
-  let gets = 0;
-  const count = ({ request }) => {
-    if (request.method === 'GET' && !request.path.startsWith('/v1/')) gets++;
-  };
-  subscribe('http.client.request.start', count);
-  const events = await Array.fromAsync(stream.read(selection), (message) => ({
-    key: message.key,
-    text: message.text(),
-  })).finally(() => unsubscribe('http.client.request.start', count));
+  const { result: events, gets } = await countGets(() =>
+    Array.fromAsync(stream.read(selection), (message) => ({
+      key: message.key,
+      text: message.text(),
+    })),
+  );
   return { events, gets };
 }
 
@@ -77,7 +33,8 @@ test('T24: a rebuild and a key’s history take a tenth of the requests, and nee
   const stream = await coldStream();
   const { stream_id: streamId } = await stream.declare({});
   for (const [offset, event] of sent.entries()) {
-    await stream.publish(event);
+    // Too slowly for derived bundles, which would save requests too.
+    await Promise.all([stream.publish(event), pause(25)]);
     if (offset % EVENTS_PER_RUN === 0) await maintain();
   }
   await maintain();

@@ -33,7 +33,7 @@ test('collection lists only the dropped range of objects, not the whole stream',
   const before = store.objects.calls.list;
   await store.maintenance.run(NEVER);
 
-  expect(store.objects.names().filter((one) => one.includes('/c/'))).toHaveLength(3_000);
+  expect(store.objects.names().filter((one) => /\/c\/\w+$/.test(one))).toHaveLength(3_000);
   expect(store.objects.calls.list - before).toBeLessThanOrEqual(4);
 });
 

@@ -42,9 +42,6 @@ test.each([
     await ok(api, `PUT ${STREAM}`, { storage_class: storage });
     for (const text of [...new Array(REMOVED).fill('secret'), 'kept'])
       await ok(api, `POST ${STREAM}/messages`, { messages: [{ text }] });
-    // A derived bundle whose last chunk is the one that a trim keeps.
-    if (storage === 'standard')
-      await objects.put(`${objects.names().at(-1)}-16`, Buffer.from('bundle'));
     await ok(
       api,
       `POST ${STREAM}/${removal}`,

@@ -200,3 +200,19 @@ test('a connection in regular use is kept', async () => {
   }
   expect(sockets.size).toBe(1);
 });
+
+test.for([
+  ['GET', (objects, signal) => objects.get('a', signal)],
+  ['PUT', (objects, signal) => objects.put('a', Uint8Array.of(1), signal)],
+])('T26: an aborted %s closes its connection and is not sent again', async ([, send]) => {
+  await using service = await startService(() => {});
+  const abort = new AbortController();
+  const sending = send(service.aws.objects, abort.signal);
+  await service.arrivals(1);
+  abort.abort();
+
+  await expect(sending).rejects.toMatchObject({ kind: 'unavailable' });
+  await service.brokenOff(1);
+  await expect(send(service.aws.objects, abort.signal)).rejects.toThrow('was aborted');
+  expect(service.arrived()).toBe(1);
+});

@@ -102,3 +102,18 @@ test('a failed deletion reports possible side effects', async () => {
     sideEffects: 'possible',
   });
 });
+
+test.for([
+  ['BatchGetItem', 'getMany', result(unread(KEYS[0])), true],
+  ['BatchGetItem', 'getMany', OVER_CAPACITY, true],
+  ['BatchWriteItem', 'deleteMany', OVER_CAPACITY, false],
+])(
+  'only a read counts as a throttled read: %s (%#)',
+  async ([operation, method, fault, counts]) => {
+    const { table, faults, throttledMs } = createOfflineAws();
+    faults.next(operation, fault, result({}));
+    await table[method](KEYS);
+
+    expect(Number.isFinite(throttledMs('read'))).toBe(counts);
+  },
+);

@@ -6,6 +6,7 @@ import { loadKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
 import { keyIndexListKey } from '../../../lib/aws/shared/table-key.ts';
 import {
   keyIndexName,
+  parseChunkObjectName,
   parseKeyIndexName,
   parseSegmentObjectName,
 } from '../../../lib/format/object-key.ts';
@@ -91,7 +92,10 @@ export async function openStream(settings = {}, options = {}) {
 
 export const textsOf = (messages) => messages.map(({ text }) => text);
 
-async function rewrite(objects, name, change) {
+export const isBundle = (name) => parseChunkObjectName(name)?.bundled !== undefined;
+export const bundlesIn = ({ objects }) => objects.names().filter(isBundle);
+
+export async function rewrite(objects, name, change) {
   const stored = await objects.get(name);
   if (stored === undefined) return;
   await objects.deleteMany([name]);

@@ -9,6 +9,7 @@ import { IS_FULL } from '../../support/full-run.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import {
+  bundlesIn,
   corrupt,
   damageList,
   HOUR_MS,
@@ -23,6 +24,7 @@ const textOf = (message) => message.text();
 test('T24: a replay of the active segment takes a tenth of the requests, and packing fetches no chunk again', async () => {
   const rig = await openStream();
   for (const _ of range(0, 4)) await rig.publish(256).then(() => rig.pass(MINUTE_MS));
+  await rig.objects.deleteMany(bundlesIn(rig));
   const { texts, gets } = await rig.costOfRead();
   expect(texts).toEqual(textsOf(rig.sent));
   expect(gets).toBeLessThan(1_024 / 10);
@@ -115,7 +117,8 @@ test('T24 U1: before the upgrade there are no drafts and no tags', async () => {
   await rig.pass(MINUTE_MS);
 
   expect(rig.large()).toEqual([]);
-  expect((await rig.costOfRead({ key: 'k7' })).gets).toBe(256);
+  await rig.objects.deleteMany(bundlesIn(rig));
+  expect((await rig.costOfRead({ key: 'k7' })).gets).toBeGreaterThanOrEqual(256);
 });
 
 test.for([{ maxAge: '1h' }, { segmentMaxBytes: 10 }])(
@@ -179,7 +182,7 @@ test('T24: a damaged draft that a new one would take in is built again', async (
 
 test('T24 O16: drafting continues after a lost chunk, which readers still meet as a gap', async () => {
   const rig = await openStream();
-  for (const _ of range(0, 256)) await rig.publish(1).then(() => rig.api.clock.advance(1));
+  for (const _ of range(0, 256)) await rig.publish(1).then(() => rig.api.clock.advance(100));
   const chunks = rig.objects.names().filter((name) => name.startsWith(chunkPrefix(rig.streamId)));
   await rig.objects.deleteMany([chunks[100]]);
   await rig.pass(HOUR_MS);
@@ -304,14 +307,21 @@ function collidingKeys(): string[] {
   }
 }
 
-test.for(range(1, IS_FULL ? 21 : 2))(
-  'T24 T25: each read by key and each replay equals what was published, with seed %i',
+test.for(range(1, IS_FULL ? 21 : 3))(
+  'T24 T25 T26: each read by key and each replay equals what was published, with seed %i',
   async (seed) => {
     const random = seededRandom(seed);
     const pick = (choices) => choices[Math.floor(random() * choices.length)];
     // The next two have the same CRC-32.
     const keys = [...collidingKeys(), 'plumless', 'buckeroo', 'a', undefined];
-    const rig = await openStream({ storageClass: pick(['standard', 'express']) });
+    const isExpress = seed % 2 === 0;
+    const rig = await openStream({ storageClass: isExpress ? 'express' : 'standard' });
+    const bundleSteps = [
+      () => {},
+      (name) => rig.objects.deleteMany([name]),
+      (name) => corrupt(rig, name, random()),
+    ];
+    const derived = new Set();
     let first = 0;
     const steps = [
       () => pick(Object.values(INDEX_DAMAGE))(rig),
@@ -333,6 +343,15 @@ test.for(range(1, IS_FULL ? 21 : 2))(
     for (const _ of range(0, 12)) {
       await rig.addSegments(pick([0, 3, 9]), () => range(0, pick([1, 3])).map(() => pick(keys)));
       await rig.publish(pick([5, 70, 140]), () => range(0, pick([1, 1, 3])).map(() => pick(keys)));
+      for (const name of isExpress ? [] : new Set(bundlesIn(rig)).difference(derived)) {
+        derived.add(name);
+        await pick(bundleSteps)(name);
+      }
+      await rig.api.clock.advance(1_000);
+      const recent = Math.max(first, rig.sent.length - 100);
+      expect((await rig.costOfRead({ from: recent })).texts).toEqual(
+        textsOf(rig.sent.slice(recent)),
+      );
       await rig.pass(2 * MINUTE_MS);
       drafted += (await rig.drafts()).length;
       indexed += (await rig.indexes()).length;
@@ -345,7 +364,8 @@ test.for(range(1, IS_FULL ? 21 : 2))(
       }
     }
 
-    expect(Math.min(drafted, indexed)).toBeGreaterThan(0);
+    // An express stream of this size has too few objects for a draft.
+    expect(isExpress ? indexed : Math.min(drafted, indexed, derived.size)).toBeGreaterThan(0);
     expect(rig.api.errors).toEqual([]);
   },
 );

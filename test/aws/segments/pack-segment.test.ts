@@ -15,6 +15,7 @@ import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOf } from '../../support/batches.ts';
 import { noise } from '../../support/noise.ts';
 import { runs } from '../../support/property-runs.ts';
+import { bundlesIn } from './derived-rig.ts';
 import {
   collectAll,
   HOUR_MS,
@@ -106,6 +107,7 @@ describe('a chunk', () => {
     await publishSegments(store, 5 * 20, { inSegment: 20 });
     await store.clock.advance(2 * HOUR_MS);
     await publishMore(store, 2 * 20);
+    await store.objects.deleteMany(bundlesIn(store));
     // Damage five of the six segments, which is more than one attempt handles.
     const names = objectsOf(store, 'chunks');
     for (const segment of [0, 1, 2, 3, 4]) await damage(store, names[20 * segment + 7] ?? '');

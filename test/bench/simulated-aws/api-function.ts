@@ -18,9 +18,13 @@ export const INVOKE_MS = 20;
 const LIMITS = { waitMsMax: 5_000, followMsMax: 55_000 };
 const INVOCATION = { awsRequestId: 'bench', getRemainingTimeInMillis: () => 60_000 };
 
-/** An instance with the S3 adapter's hedged GETs and a function's bandwidth. `options` go to its store. */
+/** `options` go to its store. */
 export function openInstance(fleet, options = {}) {
-  const stores = fleet.connect();
+  return fleet.open({ ...withTransfers(fleet, fleet.connect()), ...options });
+}
+
+/** Adds the S3 adapter's hedged GETs and a function's bandwidth. */
+export function withTransfers(fleet, stores) {
   const { get, getRange, put } = stores.objects;
   const hedged = createHedgedGet({ clock: fleet.clock, hedged: { add() {} } });
   const transfer = createLink(fleet);
@@ -28,12 +32,12 @@ export function openInstance(fleet, options = {}) {
     hedged.run(sizeClass, new AbortController().signal, send).then(transfer);
   const objects = {
     ...stores.objects,
-    put: async (name, bytes) => put(name, await transfer(bytes)),
+    put: async (name, bytes, signal) => put(name, await transfer(bytes), signal),
     get: (name) => download('whole', () => get(name)),
     getRange: (name, range) =>
       download(rangeSizeClass(range.end - range.start), () => getRange(name, range)),
   };
-  return fleet.open({ ...stores, objects, ...options });
+  return { ...stores, objects };
 }
 
 /** The result resolves to its argument once that has been transferred. */
@@ -45,8 +49,7 @@ function createLink(fleet) {
   };
 }
 
-function startApp(fleet, options): LambdaApp {
-  const { components, meter, telemetry } = openInstance(fleet, options);
+export function startApp({ components, meter, telemetry }): LambdaApp {
   const bodies = createBodyBudget();
   const http = {
     components,
@@ -63,40 +66,46 @@ function startApp(fleet, options): LambdaApp {
   return createLambdaApp(http, LIMITS);
 }
 
+export async function invokeApp(app: LambdaApp, url: URL, { method, headers, body }: RequestInit) {
+  const event = {
+    rawPath: url.pathname,
+    rawQueryString: url.search.slice(1),
+    headers,
+    requestContext: { http: { method } },
+    ...(body && { body: Buffer.from(body).toString('base64') }),
+    isBase64Encoded: true,
+  };
+  const result = await app.buffer(event, INVOCATION);
+  const bytes = Buffer.from(result.body, result.isBase64Encoded ? 'base64' : 'utf8');
+  return { bytes, status: result.statusCode, headers: result.headers };
+}
+
+/** `invoke` returns the result of {@link invokeApp}. */
+export function connectClient(fleet, invoke, options = {}): Client {
+  const transfer = createLink(fleet);
+  async function fetch(url: string, init: RequestInit): Promise<Response> {
+    await fleet.sleep(INVOKE_MS);
+    const { bytes, ...head } = await invoke(new URL(url), init);
+    await transfer(bytes);
+    return new Response(bytes.length > 0 ? bytes : null, head);
+  }
+  return connect({ url: 'http://127.0.0.1:4600', fetch, timer: timerOf(fleet.clock), ...options });
+}
+
 export function createApiFunction(fleet, options = {}) {
   const idle: LambdaApp[] = [];
   const usage = { instances: 0, requests: 0, sentBytes: 0 };
 
-  async function invoke(url: URL, { method, headers, body }: RequestInit) {
-    await fleet.sleep(INVOKE_MS);
+  async function invoke(url: URL, init: RequestInit) {
     if (idle.length === 0) usage.instances++;
-    const app = idle.pop() ?? startApp(fleet, options);
-    const event = {
-      rawPath: url.pathname,
-      rawQueryString: url.search.slice(1),
-      headers,
-      requestContext: { http: { method } },
-      ...(body && { body: Buffer.from(body).toString('base64') }),
-      isBase64Encoded: true,
-    };
-    const result = await app.buffer(event, INVOCATION);
+    const app = idle.pop() ?? startApp(openInstance(fleet, options));
+    const result = await invokeApp(app, url, init);
     idle.push(app);
-    const bytes = Buffer.from(result.body, result.isBase64Encoded ? 'base64' : 'utf8');
     usage.requests++;
-    usage.sentBytes += bytes.length;
-    return { bytes, status: result.statusCode, headers: result.headers };
+    usage.sentBytes += result.bytes.length;
+    return result;
   }
-
-  function client(): Client {
-    const transfer = createLink(fleet);
-    async function fetch(url: string, init: RequestInit): Promise<Response> {
-      const { bytes, ...head } = await invoke(new URL(url), init);
-      await transfer(bytes);
-      return new Response(bytes.length > 0 ? bytes : null, head);
-    }
-    return connect({ url: 'http://127.0.0.1:4600', fetch, timer: timerOf(fleet.clock) });
-  }
-  return { client, usage };
+  return { client: () => connectClient(fleet, invoke), usage };
 }
 
 /** Runs work of a client. It yields to the real event loop, during which the time would jump to a distant alarm. */

@@ -13,18 +13,27 @@ export function createQueue({ clock, sleep }): (ms: number) => Promise<void> {
   };
 }
 
-/** Makes the calls of one instance take turns on its CPU before they are sent. */
+/** Makes the calls of one instance take turns on its CPU before they are sent. The result's `compute` charges other work. */
 export function withCpuTime(time, stores, { callMs, memoryMb }) {
   if (callMs === 0) return stores;
-  const compute = createQueue(time);
-  const ms = elapsedMs(callMs, memoryMb);
+  const core = createQueue(time);
+  const compute = (cpuMs: number) => core(elapsedMs(cpuMs, memoryMb));
   const charged = (port, names = Object.keys(port)) => {
     const calls = names.map((name) => [
       name,
-      (...given) => compute(ms).then(() => port[name](...given)),
+      (...given) => compute(callMs).then(() => port[name](...given)),
     ]);
     return { ...port, ...Object.fromEntries(calls) };
   };
   const objects = charged(stores.objects, ['put', 'get', 'getRange', 'list', 'deleteMany']);
-  return { ...stores, table: charged(stores.table), objects };
+  return { ...stores, table: charged(stores.table), objects, compute };
+}
+
+/** Of one call of a push target. */
+export function targetCallMs({ chunks }): number {
+  return chunks.reduce(
+    (sum, { count, bytes }) =>
+      sum + count * CPU_MS.pushedMessage + (bytes / 1_024) * CPU_MS.sentKib,
+    CPU_MS.targetCall,
+  );
 }

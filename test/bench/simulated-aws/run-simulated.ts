@@ -17,6 +17,7 @@ import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { GENERATION_ROWS } from './generation-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
 import { KEY_INDEX_ROWS } from './key-index-rows.ts';
+import { LIVE_ROWS } from './live-rows.ts';
 import { MEMORY_ROWS } from './memory-rows.ts';
 import { MQTT_ROWS } from './mqtt-rows.ts';
 import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
@@ -129,6 +130,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...DEDUPLICATED_ROWS,
       ...GENERATION_ROWS,
       ...KEY_INDEX_ROWS,
+      ...LIVE_ROWS,
       ...MEMORY_ROWS,
       ...OVERLOAD_ROWS,
       ...REBUILD_ROWS,

@@ -1,5 +1,4 @@
-/** Rows for scheduled work that needs assistants. Each reports the worst of its seeds, whose number `VARVE_BENCH_SEEDS` limits. */
-import process from 'node:process';
+/** Rows for scheduled work that needs assistants. Each reports the worst of its seeds. */
 import { loadDrafts } from '../../../lib/aws/segments/draft-list.ts';
 import { MESSAGES_PER_TASK } from '../../../lib/aws/segments/draft-schedule.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
@@ -12,11 +11,11 @@ import { sendAtRandom } from './arrivals.ts';
 import { BusyStream } from './busy-stream.ts';
 import { numberedDelays } from './numbered-delays.ts';
 import { createScaledStage } from './scaled-stage.ts';
+import { worstOfSeeds } from './seeds.ts';
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
-const SEEDS = Number(process.env['VARVE_BENCH_SEEDS'] ?? 3);
 /** It does not divide a minute, so the samples meet every phase of a run. */
 const SAMPLE_MS = 13 * SECOND;
 const SINGLES = { weight: 64 };
@@ -81,22 +80,17 @@ const ROWS = {
 export const SCALE_ROWS = Object.fromEntries(
   Object.entries(ROWS).map(([row, [measure, options]]) => [
     `scale: ${row}`,
-    ({ seed }) => worstOfSeeds(seed, measure, options),
+    ({ seed }) => measureRow(seed, measure, options),
   ]),
 );
 
-async function worstOfSeeds(firstSeed: number, measure, options) {
-  const worst = {};
-  for (const seed of range(firstSeed, firstSeed + Math.min(options.seeds ?? SEEDS, SEEDS))) {
+function measureRow(first: number, measure, options) {
+  const isHigherBetter = (name) => HIGHER_IS_BETTER.has(name);
+  return worstOfSeeds({ first, count: options.seeds, isHigherBetter }, async (seed) => {
     const stage = createScaledStage(seed, options);
     const measured = await stage.run(measure(stage, { ...options, seed }));
-    const figures = { ...measured, assistants: stage.account.peak.assist, ...stage.figures() };
-    for (const [name, value] of Object.entries(figures)) {
-      const pick = HIGHER_IS_BETTER.has(name) ? Math.min : Math.max;
-      worst[name] = pick(worst[name] ?? value, value);
-    }
-  }
-  return worst;
+    return { ...measured, assistants: stage.account.peak.assist, ...stage.figures() };
+  });
 }
 
 /** "Merged" publishes are drafted or packed. "Behind" is the age of the oldest other publish of any stream. */

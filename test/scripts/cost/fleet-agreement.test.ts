@@ -4,6 +4,7 @@ import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
 import { volumeOf } from '../../../lib/programs/cost/volume.ts';
 import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 import { priceEvents } from '../../bench/simulated-aws/event-rows.ts';
+import { measureLive } from '../../bench/simulated-aws/live-load.ts';
 
 test('the price of single events with auto_express: all agrees with the model', async () => {
   const { workload } = parseWorkload({
@@ -23,4 +24,21 @@ test('the price of single events with auto_express: all agrees with the model', 
 
   // Allows 10%, and 5% for the model's start on S3.
   expect(Math.abs(ratio - 1)).toBeLessThan(0.15);
+});
+
+test('the price of a stream with derived bundles agrees with the model', async () => {
+  const { workload } = parseWorkload({
+    'messages-per-second': '150',
+    size: '256',
+    batch: '1',
+    readers: '0',
+    publishers: '0',
+    retention: '1h',
+  });
+  const usd = varveBill(workload).usd;
+  const modelled = await measureLive({ rate: 150, seconds: 6, seed: 1, consumers: {} });
+  const ratio = (1e6 * usd) / volumeOf(workload).messages / modelled['dollars/million'];
+
+  // Half of what the bundles add.
+  expect(Math.abs(ratio - 1)).toBeLessThan(0.055);
 });

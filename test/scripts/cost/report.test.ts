@@ -61,11 +61,13 @@ test('the latency of an acknowledgement includes CPU time', () => {
 });
 
 test.each([
-  [{ messagesPerSecond: 150 }, false],
-  [{ messagesPerSecond: 300 }, true],
-  [{ messagesPerSecond: 300, streams: 2 }, false],
-  [{ messagesPerSecond: 300, pushMemoryMb: 1_024 }, false],
-  [{ messagesPerSecond: 300, push: undefined }, false],
+  [{ messagesPerSecond: 700, readers: 1 }, false],
+  [{ messagesPerSecond: 300, readers: 1, messageBytes: 20_000 }, true],
+  [{ messagesPerSecond: 600, readers: 3 }, true],
+  [{ messagesPerSecond: 600, readers: 3, express: true }, true],
+  [{ messagesPerSecond: 600, readers: 3, streams: 2 }, false],
+  [{ messagesPerSecond: 600, readers: 3, pushMemoryMb: 1_024 }, false],
+  [{ messagesPerSecond: 600, readers: 3, push: undefined }, false],
 ])('with %j, the warning that push falls behind is %s', (change, isWarned) => {
   const text = report(1, { push: { batchSize: 10, handlerMs: 100 }, ...change });
 
@@ -78,4 +80,13 @@ test('warns when the publish rate exceeds the throughput of one DynamoDB item', 
   );
   expect(report(1, { messagesPerSecond: 5_000, streams: 5 })).toContain('exceed DynamoDB');
   expect(report(1, { messagesPerSecond: 5_000, streams: 6 })).not.toContain('exceed DynamoDB');
+});
+
+test.each([
+  [{ messagesPerSecond: 100 }, true],
+  [{ messagesPerSecond: 100, streams: 10 }, false],
+  [{ messagesPerSecond: 100, express: true }, false],
+  [{ messagesPerSecond: 100, messageBytes: 20_000 }, false],
+])('with %j, the note on derived bundles is %s', (change, isNoted) => {
+  expect(report(1, change).includes('derived')).toBe(isNoted);
 });

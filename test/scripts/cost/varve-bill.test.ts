@@ -18,8 +18,9 @@ function perGib(batch: number): number {
 // The reference figures use median latencies, which are 15 % below the billed means. They also include a share for
 // packing chunks into segments, which is most of the difference at 1 MiB. They allow 5 ms of computing for a request.
 // At 512 MB, a publish and its three polls take 59 ms more, which costs $0.41 for the million in a GiB of 1 KiB each.
+// At 100 a second, 98 % of them are in derived bundles, whose PUT, 15 GETs and 254 ms add $0.82.
 test.each([
-  [1, 9.89 + 0.41],
+  [1, 9.89 + 0.41 + 0.82],
   [64, 0.156 + 0.41 / 64],
   [256, 0.04 + 0.41 / 256],
   [1_024, 0.011 + 0.41 / 1_024],
@@ -32,10 +33,10 @@ test("the bill's lines are the units of all operations at AWS prices", () => {
   const usd = Object.fromEntries(bill.lines.map((line) => [line.label, Math.round(line.usd)]));
 
   expect(usd).toEqual({
-    // 262.8 million, at $5.
-    'S3 PUT': 1_314,
-    // Each of the three readers fetches each chunk, at $0.40.
-    'S3 GET': 315,
+    // 262.8 million, and a derived bundle for every 16 of 98 % of them, at $5.
+    'S3 PUT': Math.round(262.8 * (1 + 0.98 / 16) * 5),
+    // Each of the three readers fetches each chunk, and a bundle's writer 15 of its 16, at $0.40.
+    'S3 GET': Math.round(262.8 * (3 + (0.98 * 15) / 16) * 0.4),
     'S3 GiB-months': 0,
     // 1 1/8 units per publish, and 1/16 to delete its index item, at $0.625.
     'DynamoDB write units': Math.round(262.8 * 1.1875 * 0.625),
@@ -44,8 +45,8 @@ test("the bill's lines are the units of all operations at AWS prices", () => {
     'DynamoDB GiB-months': 0,
     // Four times 262.8 million, at $0.20.
     'Lambda requests': 210,
-    // 106 ms per publish, and 22 ms and 38 ms for each of three polls, at half a GiB.
-    'Lambda GiB-seconds': 504,
+    // 106 ms per publish, and 22 ms and 38 ms for each of three polls, and 254 ms per bundle, at half a GiB.
+    'Lambda GiB-seconds': 531,
     'S3 noncurrent GiB-months': 0,
     'Backup GiB-months': 0,
     'Waiting GiB-seconds': 0,
@@ -119,14 +120,21 @@ test('data retained for over an hour is packed and indexed: one GET per publish,
 test('express publishes are drafted and packed by the bundle, with fewer PUTs and in less time', () => {
   const packing = (express: boolean, name: string) => {
     const [packed, least] = [86_400_000, 3_600_000].map((retentionMs) => {
-      const { lines } = varveBill({ ...tracked(1), messageBytes: 256, express, retentionMs });
+      const { lines } = varveBill({
+        ...tracked(1),
+        messagesPerSecond: 20,
+        messageBytes: 256,
+        express,
+        retentionMs,
+      });
       return lines.find(({ label }) => label === name).quantity;
     });
     return packed - least;
   };
   const saving = (name: string) => packing(false, name) / packing(true, name);
 
-  expect(saving('S3 GET')).toBeCloseTo(31, 0);
+  // Each minute has 1,200 chunks or 38 bundles, and either way the two GETs of its draft.
+  expect(saving('S3 GET')).toBeCloseTo((1_200 + 2) / (38 + 2), 0);
   expect(saving('S3 PUT')).toBeGreaterThan(1);
   expect(saving('Lambda GiB-seconds')).toBeGreaterThan(10);
 });

@@ -5,6 +5,7 @@ import { COMMIT_MUTATIONS } from './commit-mutations.ts';
 import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
 import { CRASH_MUTATIONS } from './crash-mutations.ts';
 import { DELAY_MUTATIONS } from './delay-mutations.ts';
+import { DERIVED_MUTATIONS } from './derived-mutations.ts';
 import { DOWNTIME_MUTATIONS } from './downtime-mutations.ts';
 import { DRAFT_MUTATIONS } from './draft-mutations.ts';
 import { DROP_MUTATIONS } from './drop-mutations.ts';
@@ -47,6 +48,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...SEGMENT_MUTATIONS,
   ...PACKING_MUTATIONS,
   ...COLLECTION_MUTATIONS,
+  ...DERIVED_MUTATIONS,
   ...REPLAY_MUTATIONS,
   ...DRAFT_MUTATIONS,
   ...KEY_INDEX_MUTATIONS,

@@ -12,23 +12,23 @@ function mutation(name: string, what: string, ...patches: readonly Patch[]): Mut
 export const REPLAY_MUTATIONS: readonly Mutation[] = [
   mutation('late-bundle-lost', 'does not look in the table when a flush is late', {
     file: CHUNKS,
-    find: 'this.#loadRef({ ...read, isFlushLate: true }, ref)',
-    replace: 'Promise.resolve(undefined)',
+    find: 'new Replacement(groupRequests(refs, () => undefined))',
+    replace: 'refs.map((ref) => [ref, undefined])',
   }),
   mutation('late-bundle-passed', 'continues with the objects after a missing bundle', {
     file: CHUNKS,
-    find: 'if (loaded === undefined) break;',
-    replace: 'if (loaded === undefined) continue;',
+    find: 'groupRequests(refs, () => undefined)',
+    replace: '[]',
   }),
-  mutation('late-bundle-restarts', 'packs the refs before a missing bundle twice', {
+  mutation('late-bundle-restarts', 'packs the refs of a missing bundle twice', {
     file: CHUNKS,
-    find: 'refs.slice(count)',
-    replace: 'count < refs.length ? refs : []',
+    find: 'groupRequests(refs, () => undefined)',
+    replace: '[refs, refs].flatMap((some) => groupRequests(some, () => undefined))',
   }),
   mutation('late-flush-never-comes', 'ignores a late flush that happens during the read', {
     file: CHUNKS,
     find: 'const indexed = ref.bundle',
-    replace: 'if (isFlushLate) return []; const indexed = ref.bundle',
+    replace: 'if (isItemFirst) return []; const indexed = ref.bundle',
   }),
   mutation('ahead-passes-failed', 'passes over a piece that it failed to read ahead', {
     file: AHEAD,

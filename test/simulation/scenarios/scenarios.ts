@@ -25,6 +25,7 @@ import { COLLECTION_SCENARIO } from './collection-scenario.ts';
 import { acknowledge, changeConsumerLimit } from './consume.ts';
 import { CONSUMER_SCENARIOS } from './consumer-scenarios.ts';
 import { DELAY_SCENARIOS } from './delay-scenarios.ts';
+import { DERIVED_SCENARIO } from './derived-scenario.ts';
 import { DOWNTIME_SCENARIO } from './downtime-scenario.ts';
 import { DRAFT_SCENARIOS } from './draft-scenarios.ts';
 import { ELECTION_SCENARIO } from './election-scenario.ts';
@@ -205,6 +206,7 @@ export const SCENARIOS: readonly Scenario[] = [
   COLLECTION_SCENARIO,
   COLLECTION_RACES,
   REPLAY_SCENARIO,
+  DERIVED_SCENARIO,
   ...DRAFT_SCENARIOS,
   ...KEY_INDEX_SCENARIOS,
   ...EXPIRY_SCENARIOS,

@@ -1,0 +1,51 @@
+/**
+ * A stage for the real client, whose requests share the API's instances with publishers and so rarely meet a warm cache.
+ * Instances also pay CPU time for each item that they read and each KiB that they send.
+ */
+import { CPU_MS } from '../../../lib/programs/cost/function-cpu.ts';
+import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
+import { connectClient, invokeApp, startApp, withTransfers } from './api-function.ts';
+import { withCpuTime } from './instance-cpu.ts';
+import { createStage } from './stage.ts';
+
+function withCpu(time, plain, options) {
+  const stores = withTransfers(time, withCpuTime(time, plain, options));
+  const { table, compute } = stores;
+  async function decode(result) {
+    const { length } = result.items ?? result;
+    if (length > 1) await compute(length * CPU_MS.item);
+    return result;
+  }
+  const getMany = (keys) => table.getMany(keys).then(decode);
+  const query = (request) => table.query(request).then(decode);
+  return { ...stores, table: { ...table, getMany, query } };
+}
+
+export function createLiveStage(seed: number, options = {}) {
+  const stage = createStage(seed, { ...options, withCpu });
+
+  async function invoke(url: URL, init: RequestInit) {
+    let result = { status: 429, bytes: [] };
+    await stage.request(async (_, instance) => {
+      instance.app ??= startApp(instance);
+      result = await invokeApp(instance.app, url, init);
+      await instance.compute((result.bytes.length / 1_024) * CPU_MS.sentKib);
+    });
+    return result;
+  }
+
+  /** Requests and compute of all functions, without storage and the targets. The API has 1 GiB. */
+  function dollars(): number {
+    const { get, put, list } = stage.objects.calls;
+    const invocations = Object.values(stage.account.invocations).reduce((sum, n) => sum + n, 0);
+    return (
+      (stage.gibSeconds() + stage.busySeconds('api')) * AWS_PRICES.lambdaGibSecond +
+      invocations * AWS_PRICES.lambdaRequest +
+      get * AWS_PRICES.s3Get +
+      (put + list) * AWS_PRICES.s3Put +
+      stage.totals.write * AWS_PRICES.writeUnit +
+      stage.totals.read * AWS_PRICES.readUnit
+    );
+  }
+  return { ...stage, dollars, client: () => connectClient(stage, invoke, { onWarning() {} }) };
+}
