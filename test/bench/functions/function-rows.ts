@@ -209,10 +209,20 @@ export async function* measureFunctions({ folder, baseline }, { quick, only }) {
   const standIns = started.use(await StandIns.start(dist));
   const versions: Version[] = [];
   for (const checkout of checkouts) {
-    const start = (name: string) =>
-      Instance.start(standIns, { file: join(checkout.dist, `${name}.js`), table: checkout.name });
+    const start = (name: string, environment = {}) =>
+      Instance.start(standIns, {
+        file: join(checkout.dist, `${name}.js`),
+        table: checkout.name,
+        environment,
+      });
     const admin = started.use(await start('api'));
-    versions.push({ ...checkout, standIns, admin, startPush: () => start('push') });
+    versions.push({
+      ...checkout,
+      standIns,
+      admin,
+      startPush: () => start('push'),
+      startApi: (environment) => start('api', environment),
+    });
   }
   for (const { row, scenario, contendersOf } of ROWS) {
     if (!row.includes(only)) continue;

@@ -10,9 +10,12 @@ const { pathToFileURL } = process.getBuiltinModule('node:url');
 const [file, port, aheadMs] = process.argv.slice(2);
 const agent = new Agent({ keepAlive: true, maxSockets: 1 });
 
-if (Number(aheadMs) !== 0) {
+// On a slow clock, one instance makes a stream busy on any machine.
+const speed = Number(process.env.CLOCK_SPEED ?? 1);
+if (Number(aheadMs) !== 0 || speed !== 1) {
   const { now } = Date;
-  Date.now = () => now() + Number(aheadMs);
+  const startMs = now();
+  Date.now = () => startMs + Math.floor((now() - startMs) * speed) + Number(aheadMs);
 }
 
 function cpuMs() {

@@ -1,5 +1,6 @@
 /** The requests whose CPU time is measured. Events have 256 B and a key. */
 import { randomBytes, randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { WINDOW_OBJECTS } from '../../../lib/aws/read/read-window.ts';
 import type { Instance } from './instance.ts';
 import type { Call, Reply, StandIns } from './stand-ins.ts';
@@ -10,6 +11,8 @@ export interface Setting {
   readonly admin: Instance;
   /** Starts an unmeasured instance of push. */
   startPush(): Promise<Instance>;
+  /** Starts an unmeasured instance of the API, with these variables. */
+  startApi(environment: Record<string, string>): Promise<Instance>;
 }
 
 export type Step = (instance: Instance, index: number) => Promise<unknown>;
@@ -33,6 +36,8 @@ export interface Scenario {
 
 const HISTORY_EVENTS = 800;
 const PAGE_EVENTS = 400;
+const BACKLOG_EVENTS = 2_500;
+const BACKLOGS = 3;
 const BATCH_EVENTS = 100;
 const EXPRESS = { storage_class: 'express' };
 
@@ -50,9 +55,35 @@ async function newStream(admin: Instance, settings: object = {}): Promise<string
 async function history(admin: Instance): Promise<string> {
   if ((await admin.fetch('/v1/streams/history')).ok) return 'history';
   await admin.call('PUT /streams/history');
-  for (const one of events(HISTORY_EVENTS)) await admin.client.stream('history').publish(one);
+  // Too slowly for derived bundles.
+  for (const one of events(HISTORY_EVENTS))
+    await Promise.all([admin.client.stream('history').publish(one), sleep(25)]);
   return 'history';
 }
+
+/** Pushes a busy stream's single events, before it has drafts, to a new default target. */
+const PUSH_OF_SINGLES: Scenario = {
+  bundle: 'push',
+  memoryMb: 512,
+  requests: BACKLOGS,
+  units: BACKLOG_EVENTS,
+  s3DelayMs: 30,
+  async prepare({ standIns, admin, startApi }) {
+    // Each request has a stream of its own, so that no chunk is cached.
+    const names = Array.from({ length: BACKLOGS }, (_, index) => `busy-${index}`);
+    await using api = await startApi({ CLOCK_SPEED: '0.1' });
+    for (const name of names) {
+      if ((await api.fetch(`/v1/streams/${name}`)).ok) continue;
+      await api.call(`PUT /streams/${name}`);
+      for (const one of events(BACKLOG_EVENTS)) await api.client.stream(name).publish(one);
+    }
+    return async (push, index) => {
+      const path = await newGroup(admin, names[index], {});
+      await runPush(standIns, push, BACKLOG_EVENTS);
+      await admin.call(`DELETE ${path}`);
+    };
+  },
+};
 
 async function newGroup(admin: Instance, stream: string, push?: object): Promise<string> {
   const path = `/streams/${stream}/groups/${unique()}`;
@@ -169,6 +200,7 @@ export const SCENARIOS: Record<string, Scenario> = {
       };
     },
   },
+  'push of single events, later per event': PUSH_OF_SINGLES,
   'backlog of push, later per message': {
     bundle: 'push',
     memoryMb: 512,
