@@ -83,14 +83,15 @@ export async function planTakeOver(
   if (!isReturn) await refuseIfMarked(context, standing, request);
 
   const known = [...new Set(unreplacedOriginals(standing, name))].filter((one) => one !== name);
-  // The original may be a clone with a bucket of its own, whose originals still serve from theirs.
-  const sharing = usesOtherBucket(standing, bucket) ? known.slice(0, 1) : known;
+  // A clone has a bucket of its own, and its originals still serve from theirs.
+  const sharing = usesOtherBucket(standing, bucket) ? [] : known;
   const originals = [...new Set([...sharing, ...request.replaces])].filter((one) => one !== name);
   const family = { self, originals };
   if (standing.storedName === undefined && originals.length === 0)
     return { ...family, isReturn, decision: UNKNOWN_ORIGINAL, pending: undefined };
-  const decision =
-    judgeBucket(context, standing, request) ?? (await findOwners(context, family, request));
+  // The record of a returning table shows that this is its bucket.
+  const wrongBucket = isReturn ? undefined : judgeBucket(context, standing, request);
+  const decision = wrongBucket ?? (await findOwners(context, family, request));
   // A name that was refused may be a mistake, so it is kept only if the table knows no original.
   return { ...family, isReturn, decision, pending: known.length > 0 ? known : originals };
 }
@@ -126,8 +127,9 @@ function judgeBucket(
   standing: Standing,
   { replaces }: TakeOverRequest,
 ): Refusal | undefined {
-  if (replaces.length > 0 || !usesOtherBucket(standing, bucket)) return undefined;
   const [original] = unreplacedOriginals(standing, name);
+  const isConfirmed = original === undefined ? replaces.length > 0 : replaces.includes(original);
+  if (isConfirmed || !usesOtherBucket(standing, bucket)) return undefined;
   const mismatch = `table ${name} belongs to the bucket ${standing.storedBucket}, not ${bucket}; check --bucket and --table`;
   if (original === undefined) return refused(mismatch);
   return refused(
