@@ -5,7 +5,6 @@ import { type Api, createApi, type LocalApi } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
 import { store, storedOf } from '../../support/consumers/consumer-steps.ts';
 import { describeAnswer } from '../../support/http/described-answer.ts';
-import { settle } from '../../support/manual-clock.ts';
 import { createStream, STREAM } from '../../support/publish/publish-steps.ts';
 import { publishEach, queryText, read, readPage, retained } from '../../support/read/read-steps.ts';
 import { warned } from '../../support/warning-steps.ts';
@@ -101,18 +100,44 @@ clockTest.for(['json', 'ndjson', 'text', 'binary', 'cloudevents'])(
   },
 );
 
-clockTest('LR25: a page at the tail reaches until once that time has passed', async ({ api }) => {
+clockTest('LR25: a page at the tail reaches until two minutes after that time', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 2);
   const until = api.clock.nowMs() + 5_000;
-  const ended = { next: 2, up_to_date: true, until_reached: true };
+
+  await api.clock.advance(5_000 + 119_999);
   expect(await readPage(api, { until })).not.toHaveProperty('until_reached');
 
-  const waiting = readPage(api, { from: 2, until, wait: 20 });
-  await settle();
-  await api.clock.advance(5_000);
-
-  expect(await waiting).toMatchObject(ended);
-  expect(await readPage(api, { until })).toMatchObject(ended);
+  await api.clock.advance(1);
+  expect(await readPage(api, { until })).toMatchObject({ up_to_date: true, until_reached: true });
   expect(await readPage(api, { until, limit: 1 })).not.toHaveProperty('until_reached');
+});
+
+test('LR25: a loop pauses, and does not stop, while a publish from before until is in flight', async () => {
+  const arrived = Promise.withResolvers<void>();
+  const released = Promise.withResolvers<void>();
+  const api = createApi({
+    wrapLog: (log) => ({
+      ...log,
+      async commit(appends) {
+        arrived.resolve();
+        await released.promise;
+        return await log.commit(appends);
+      },
+    }),
+  });
+  onTestFinished(() => api.close());
+  await createStream(api);
+  const publishing = publishEach(api, 1);
+  await arrived.promise;
+  await api.clock.advance(1_000);
+  const query = { until: api.clock.nowMs(), wait: 20 };
+
+  const early = await readPage(api, query);
+  released.resolve();
+  await publishing;
+
+  expect(await readPage(api, query)).toMatchObject({ messages: [{ offset: 0 }] });
+  expect(early).toMatchObject({ messages: [], up_to_date: true, poll_after_ms: 1_000 });
+  expect(early).not.toHaveProperty('until_reached');
 });
