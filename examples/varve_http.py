@@ -19,6 +19,8 @@ from urllib.parse import quote, urlencode, urlsplit
 Json = dict[str, Any]
 
 URL = urlsplit(os.environ.get("VARVE_URL", "http://127.0.0.1:4600").rstrip("/"))
+if URL.scheme not in ("http", "https") or not URL.hostname or "@" in URL.netloc:
+    sys.exit("VARVE_URL must be like http://127.0.0.1:4600, without a user or password; for access, set VARVE_TOKEN")
 SIGNED_SERVICE = os.environ.get("VARVE_SIGN")
 # A function is billed while it waits, so its callers sleep instead.
 WAIT_SECONDS = 0 if SIGNED_SERVICE else 20

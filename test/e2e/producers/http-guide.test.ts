@@ -156,6 +156,40 @@ test.for([
   },
 );
 
+/** Each sleep prints its seconds, and only advances the clock. */
+const SIMULATED_TIME = `slept = []
+time.time = lambda: sum(slept)
+time.sleep = lambda seconds: (slept.append(seconds), print(seconds))`;
+
+test.for([
+  [45, 45],
+  [86_400, 60],
+])(
+  'after Retry-After %i, call() sleeps for %i s, and gives up after an hour',
+  async ([retryAfter, seconds]) => {
+    const attempts = 3_600 / seconds + 1;
+    const service = await endpoint((response) => {
+      if (service.received.length > attempts) return response.end('{}');
+      return response.writeHead(429, { 'retry-after': retryAfter }).end();
+    });
+
+    const program = script(`${SIMULATED_TIME}\ncall("GET", "/")`, { VARVE_URL: service.url });
+
+    expect(await failure(program)).toContain('VarveError: bad_gateway: 429');
+    expect(program.lines().map(Number)).toEqual(Array(attempts).fill(seconds));
+  },
+);
+
+test.for(['', '127.0.0.1:4600', 'localhost:4600', 'http://ada:secret@127.0.0.1'])(
+  'the programs refuse the VARVE_URL "%s" before any request',
+  async (url) => {
+    const errors = await failure(script('', { VARVE_URL: url }));
+
+    expect(errors).toMatch(/^VARVE_URL must/);
+    expect(errors).not.toContain('secret');
+  },
+);
+
 test('the producer stops at a redirect, a missing stream and an event without an id', async () => {
   const moved = await endpoint((response) =>
     response.writeHead(302, { location: server.url }).end(),
@@ -215,6 +249,46 @@ worker.work("long", "g", True)`);
   expect(worker.errors()).toContain('claim_lost');
 });
 
+test.for([
+  ['valid', 'pass', ['receive', 'extend', 'shipped order 1', 'ack', 'receive']],
+  [
+    'lost',
+    'call("POST", path.replace("receive", "seek"), body={"from": "next"})',
+    ['receive', 'extend', 'receive'],
+  ],
+] as const)(
+  'the worker renews a claim that arrives late and %s, before it starts the job',
+  async ([state, meanwhile, steps]) => {
+    await groupWith(state, [{ id: 1 }]);
+
+    const worker = script(`import worker
+def slow_call(method, path, **options):
+    print(path.split("/")[-1])
+    result = call(method, path, **options)
+    if result.get("messages"):
+        time.monotonic = lambda: 11
+        ${meanwhile}
+    return result
+time.monotonic = lambda: 0
+worker.call = slow_call
+worker.work("${state}", "g", True)`);
+
+    expect((await succeeded(worker)).lines()).toEqual(steps);
+  },
+);
+
+test('the worker warns of a job once it has taken three leases', async () => {
+  const worker = script(`import worker
+worker.LEASE_SECONDS = 0.03
+time.monotonic = iter([0, 0.08, 0.1]).__next__
+renewals = iter([True, True, False])
+worker.extend = lambda group, claim: next(renewals)
+worker.ship = lambda order, lost: lost.wait()
+worker.process("g", "claim", {"offset": 7, "json": {}})`);
+
+  expect((await succeeded(worker)).errors()).toBe('offset 7 is still running\n');
+});
+
 function secretOf(text: string): string {
   return `whsec_${Buffer.alloc(32, text).toString('base64')}`;
 }
@@ -234,6 +308,18 @@ test('the receiver fails only a bad message, and gets those behind it again', as
 
   await expect.poll(lines, EVENTUALLY).toEqual(['received order 1', 'received order 3']);
   await expect.poll(() => group.describe(), EVENTUALLY).toMatchObject({ inflight: 0, ready: 1 });
+});
+
+test('the receiver answers 413 to a length that is negative or above 5 MiB, and reads nothing', async () => {
+  const code = `import io, receiver
+for size in -1, 5 * 2**20 + 1, 5 * 2**20:
+    body = io.BytesIO(b"{}")
+    status, _ = receiver.respond({"CONTENT_LENGTH": str(size), "wsgi.input": body})
+    print(status[:3], "read", body.tell())`;
+
+  const receiver = await succeeded(script(code, { SECRET: secretOf('own') }));
+
+  expect(receiver.lines()).toEqual(['413 read 0', '413 read 0', '401 read 2']);
 });
 
 test('the receiver returns the rest of a batch when its time runs short', async () => {
