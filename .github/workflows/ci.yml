@@ -19,8 +19,16 @@ concurrency:
   group: ${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
+env:
+  # As `npm run test:full` sets it.
+  VARVE_TEST_FULL: ${{ (inputs.full || github.event_name == 'schedule') && '1' || '' }}
+
 jobs:
-  checks:
+  lane:
+    strategy:
+      fail-fast: false
+      matrix:
+        lane: [unit, emulator, server, idle]
     runs-on: ubuntu-latest
     # .ci/run needs root on Debian. Node 20 is the oldest that Varve supports.
     container:
@@ -47,6 +55,35 @@ jobs:
           apt-get install -y -q --no-install-recommends jq python3-venv
           npm install --global npm@11
       - name: Install Java for the stream client
-        if: inputs.full || github.event_name == 'schedule'
+        if: env.VARVE_TEST_FULL
         run: apt-get install -y -q --no-install-recommends default-jdk-headless maven
-      - run: ${{ (inputs.full || github.event_name == 'schedule') && 'npm run test:full' || 'bash .ci/run' }}
+      - run: bash .ci/run ${{ matrix.lane }}
+        env:
+          VARVE_COPY_REPORTS: reports
+      - uses: actions/upload-artifact@v4
+        with:
+          name: reports-${{ matrix.lane }}
+          path: reports
+          if-no-files-found: error
+          overwrite: true
+
+  checks:
+    needs: lane
+    # A skipped job would satisfy a branch protection rule.
+    if: always()
+    runs-on: ubuntu-latest
+    # The reports have absolute paths, and every container has the workspace at the same one.
+    container: node:24-bookworm
+    timeout-minutes: 10
+    steps:
+      - name: Require every lane to pass
+        run: test '${{ needs.lane.result }}' = success
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          path: reports
+          merge-multiple: true
+      - name: Find tests that no lane ran
+        run: node test/suites/check-reports.ts reports/*.json

@@ -39,10 +39,13 @@ test.for(Object.entries(RELEASES))(
 );
 
 test('the workflow runs every lane of .ci/run, and the full run on a schedule', () => {
-  const { on, jobs } = parse(read('.github/workflows/ci.yml'));
+  const { on, env, jobs } = parse(read('.github/workflows/ci.yml'));
+  const [, lanes] = /^lanes=\((.+)\)$/m.exec(read('.ci/run'));
 
+  expect(jobs.lane.strategy.matrix.lane).toEqual(lanes.split(' '));
+  expect(jobs.lane.steps.at(-2).run).toMatch(/^bash \.ci\/run \$\{\{ matrix\.lane \}\}$/);
+  expect(jobs.checks).toMatchObject({ needs: 'lane', if: 'always()' });
+  expect(jobs.checks.steps.at(-1).run).toContain('test/suites/check-reports.ts');
   expect(on.schedule).toHaveLength(1);
-  expect(jobs.checks.steps.at(-1).run).toContain(
-    "'schedule') && 'npm run test:full' || 'bash .ci/run'",
-  );
+  expect(env.VARVE_TEST_FULL).toContain("'schedule') && '1' || ''");
 });
