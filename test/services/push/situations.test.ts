@@ -28,7 +28,8 @@ describe.each(Object.keys(HOSTS))('%s', (host) => {
   for (const [at, situation] of SITUATIONS.entries()) {
     // The fleet model costs several times as much.
     if (!IS_FULL && host === 'fleet' && at > 1) continue;
-    test.each(variantsFor(at, KINDS))(`PU11: ${situation.name}: a %s`, async (kind) => {
+    const condition = host === 'fleet' && situation.isCpuBound ? ', without CPU time' : '';
+    test.each(variantsFor(at, KINDS))(`PU11: ${situation.name}${condition}: a %s`, async (kind) => {
       const figures = await HOSTS[host](situation, kind);
       for (const [name, [lowest, highest]] of Object.entries(situation.limits)) {
         expect(figures[name], name).toBeGreaterThanOrEqual(lowest);
