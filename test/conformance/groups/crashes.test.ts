@@ -21,7 +21,7 @@ describe.each(STORES)('in %s', (store) => {
   );
 
   test.for(['group', 'queue'])(
-    'S22: a %s repeats a last attempt that shared a crash, but not one that was alone',
+    'S22 Q4: a %s repeats a last attempt that shared a crash, but not one that was alone',
     async (source) => {
       const size = { source, count: 2, concurrency: 2, max: 1 };
       const world = await open(store, size, 2);
@@ -31,6 +31,9 @@ describe.each(STORES)('in %s', (store) => {
       await world.api.clock.advance(20_000);
 
       const healthy = await world.post('receive', { member: 'a', max: 1 });
+      expect(healthy.messages).toMatchObject([{ attempt: source === 'queue' ? 2 : 3 }]);
+      if (source === 'queue')
+        expect(healthy.messages[0].headers).toEqual({ 'x-delivery-count': 1 });
       expect(await receiveAll(world, size, 'b')).toHaveLength(1);
       await world.post('ack', { claim: healthy.claim });
       await world.api.clock.run(10_000);

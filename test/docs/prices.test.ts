@@ -1,0 +1,43 @@
+/** Compares the prices in the README and in "Cost and speed" with what `varve cost` prints. */
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+
+const PAGE = readFileSync('docs/cost-and-speed.md', 'utf8');
+
+function priceOf(flags: string): { monthly: number; perMillion: number } {
+  const command = ['lib/programs/cost/cost.ts', ...flags.split(' ')];
+  const report = execFileSync(process.execPath, command, { encoding: 'utf8' });
+  const [, monthly, perMillion] = /^Varve .*?\$(\S+) .* \$(\S+) per million/m.exec(report);
+  return { monthly: dollars(monthly), perMillion: dollars(perMillion) };
+}
+
+function dollars(text: string): number {
+  return Number(text.replaceAll(',', ''));
+}
+
+test('the README has the price of single messages, to the dollar', () => {
+  const { perMillion } = priceOf(
+    '--batch 1 --readers 0 --size 1024 --messages-per-second 100 --retention 7D',
+  );
+
+  expect(readFileSync('README.md', 'utf8')).toContain(
+    `a million single messages cost about $${Math.round(perMillion)} `,
+  );
+});
+
+test('each opening price of the cost page is that of the command beside it', () => {
+  const rows = [...PAGE.matchAll(/^\| A million .* \| \$(\S+) \| .*`varve cost (.+)` \|$/gm)];
+
+  expect(rows).not.toEqual([]);
+  for (const [, price, flags] of rows)
+    expect(dollars(price), flags).toBe(priceOf(flags).perMillion);
+});
+
+test('each monthly price of the cost page is that of its flags', () => {
+  const rows = [...PAGE.matchAll(/^\| `(--.+?)` \| \$(\S+) \|/gm)];
+
+  expect(rows).not.toEqual([]);
+  for (const [, flags, price] of rows)
+    expect(dollars(price), flags).toBe(Math.round(priceOf(flags).monthly));
+});
