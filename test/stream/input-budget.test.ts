@@ -169,6 +169,91 @@ test('RS16: a connection that is lost while paused gives back its room', async (
   expect(budget.backlogBytes).toBe(LIMIT);
 });
 
+test('RS16: an AMQP client that hangs up while paused loses no publish and no ack', async () => {
+  const { budget, broker, paused, connections } = await startServer();
+  const channel = await broker.open();
+  await channel.assertQueue('q');
+  await send(channel, 'q', ['job']);
+  const job = await channel.get('q');
+  addCrowd(budget);
+  const free = occupyStore(budget);
+  const texts = numbers(8).map((text) => text.padEnd(5 * KIB));
+  const socket = channel.client.connection.stream;
+
+  void send(channel, 'q', texts);
+  channel.ack(job);
+  await until(() => expect(paused()).toBe(1));
+  await new Promise((resolve) => socket.end(resolve));
+  free();
+
+  await until(() => expect(connections()).toEqual([]));
+  expect(budget.backlogBytes).toBe(LIMIT);
+  expect(await drain(await broker.open(), 'q')).toBe(texts.join(''));
+});
+
+test('RS16: a failed AMQP channel gives back its room, and its connection goes on', async () => {
+  const { budget, broker } = await startServer();
+  const channel = await broker.open();
+  addCrowd(budget);
+  const texts = numbers(40).map((text) => text.padEnd(5 * KIB));
+
+  await send(channel, { exchange: 'missing' }, texts);
+
+  expect((await channel.failure).code).toBe(404);
+  expect(budget.backlogBytes).toBe(LIMIT);
+  await channel.client.createChannel();
+});
+
+test('RS16: gets that wait for an AMQP client to read take no room, and do not pause it', async () => {
+  const { api, budget, broker } = await startServer();
+  const channel = await broker.open();
+  const texts = numbers(24).map((text) => text.padEnd(MIB - KIB));
+  const getters = await Promise.all(numbers(80).map(() => channel.client.createChannel()));
+  await channel.assertQueue('q');
+  await api.call('PUT /v1/streams/s');
+  await send(channel, 'q', texts);
+  addCrowd(budget);
+  const socket = channel.client.connection.stream;
+  const [read] = socket.listeners('readable');
+  socket.off('readable', read);
+
+  const gets = getters.map((getter) => getter.get('q', { noAck: true }));
+  await until(() => expect(socket.readableLength).toBeGreaterThan(0));
+  const sent = send(channel, 's', ['a']);
+  await until(async () => expect((await api.call('GET /v1/streams/s')).json().next).toBe(1));
+  await until(() => expect(budget.backlogBytes).toBe(LIMIT));
+
+  socket.on('readable', read);
+  expect((await Promise.all(gets)).filter(Boolean).length).toBe(texts.length);
+  expect(await sent).toEqual([true]);
+});
+
+test.for([
+  { heartbeat: 60, hasHeartbeats: true },
+  { heartbeat: 0, hasHeartbeats: false },
+])(
+  'AM1 RS16: an AMQP connection keeps its heartbeat of $heartbeat s while its close waits for the store',
+  async ({ heartbeat, hasHeartbeats }) => {
+    const { api, budget, broker, connections } = await startServer();
+    const channel = await broker.open({ heartbeat });
+    await channel.assertQueue('q');
+    const free = occupyStore(budget);
+    const sent = send(channel, 'q', ['x'.repeat(5 * KIB)]);
+    await until(() => expect(budget.backlogBytes).toBeGreaterThan(0));
+    const totals = () => connections()[0].totals;
+    const before = totals();
+
+    const closed = channel.client.close();
+    await until(() => expect(totals().recv_oct).toBeGreaterThan(before.recv_oct));
+    await passSeconds(api, 30);
+    expect(totals().send_oct > before.send_oct).toBe(hasHeartbeats);
+
+    free();
+    await Promise.all([sent, closed]);
+    expect(await drain(await broker.open(), 'q')).toHaveLength(5 * KIB);
+  },
+);
+
 test('RS17: batches start in order, a small one at once, and a failed one frees its room', async () => {
   const budget = new InputBudget();
   const free = occupyStore(budget);

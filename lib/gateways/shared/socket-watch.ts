@@ -16,7 +16,7 @@ export interface SocketDependencies {
   readonly inputBudget: InputBudget;
 }
 
-/** Has one timer, so a close ends the heartbeats. */
+/** Has one timer, so a close ends the check for silence. */
 export abstract class SocketWatch {
   readonly closed: Promise<void>;
   readonly #socket: Socket;
@@ -27,6 +27,7 @@ export abstract class SocketWatch {
   #budgeted = 0;
   /** Commands that wait until the peer reads. */
   #blockedCommands = 0;
+  #hasHeartbeats = false;
   #silentTicks = 0;
   #cancelTimer = () => {};
   #drained: PromiseWithResolvers<void> | undefined;
@@ -116,6 +117,7 @@ export abstract class SocketWatch {
    * store pauses reading. Zero turns heartbeats off.
    */
   setHeartbeat(seconds: number): void {
+    this.#hasHeartbeats = seconds > 0;
     if (seconds === 0) this.#cancelTimer();
     else
       this.#setTimer(seconds * 500, () => {
@@ -133,11 +135,16 @@ export abstract class SocketWatch {
 
   protected abstract sendHeartbeat(): void;
 
-  /** Drops a peer that does not read, because commands waiting for its socket would block the close. */
+  /**
+   * Drops a peer that does not read, because commands waiting for its socket would block the close. Any other keeps getting
+   * heartbeats, because its last publishes can wait long for the store.
+   */
   abandonIfStalled(): void {
-    this.#setTimer(LINGER_MS, () =>
-      this.canDeliver ? this.abandonIfStalled() : this.#socket.destroy(),
-    );
+    this.#setTimer(LINGER_MS, () => {
+      if (!this.canDeliver) this.#socket.destroy();
+      else if (this.#hasHeartbeats) this.sendHeartbeat();
+      this.abandonIfStalled();
+    });
   }
 
   /** Destroys the socket unless the peer closes it soon. */
