@@ -1,4 +1,4 @@
-/** The work of a sweep in a deep queue, on the fleet model: single publishes take a request each to read. */
+/** The work of a sweep in a deep queue, on the fleet model: without derived bundles, single publishes take a request each to read. */
 import { expect, test, vi } from 'vitest';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
@@ -7,6 +7,7 @@ import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-q
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { loadQueue } from '../../../lib/services/queues/sweep-queue.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { bundlesIn } from '../../aws/segments/derived-rig.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { createStage } from '../../bench/simulated-aws/stage.ts';
 import { deadTo } from '../../support/queues/queue-steps.ts';
@@ -33,6 +34,7 @@ function setUp(fleet = createFleet(1)) {
     publish,
     async fill(count) {
       for (let at = 0; at < count; at++) await publish([{}]);
+      await fleet.objects.deleteMany(bundlesIn(fleet));
     },
     change(settings) {
       const change = (declared) => ({ ...declared, ...settings });
