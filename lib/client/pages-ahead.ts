@@ -4,6 +4,7 @@
  */
 import { PAGES_AHEAD_MAX } from '../wire/request-limits.ts';
 import { ClientError } from './client-error.ts';
+import { isSmallFunction } from './internal/small-function.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
 import { loadPage, offeredEnds, type Page, type PageQuery } from './page.ts';
 import { pauseBeforeRetry, type Retrying } from './retry.ts';
@@ -11,8 +12,6 @@ import type { Transport } from './transport.ts';
 
 /** After a failure, the depth grows by one for this many pages. */
 const RECOVERY_PAGES = 16;
-/** A smaller function has no memory to spare, and too little CPU time to decode pages any faster. */
-const FUNCTION_MEMORY_MB_MIN = 256;
 
 export interface AheadTools {
   readonly transport: Transport;
@@ -117,18 +116,4 @@ export class PagesAhead {
 
 function upTo(query: PageQuery, from: number, end: number): PageQuery {
   return { ...query, from, limit: Math.min(end - from, query.limit ?? Number.POSITIVE_INFINITY) };
-}
-
-interface Host {
-  readonly process?: { readonly env?: Readonly<Record<string, string | undefined>> };
-}
-
-function isSmallFunction(): boolean {
-  try {
-    const memoryMb = (globalThis as Host).process?.env?.['AWS_LAMBDA_FUNCTION_MEMORY_SIZE'];
-    return Number(memoryMb) < FUNCTION_MEMORY_MB_MIN;
-  } catch {
-    // Deno refuses to read the environment without a permission.
-    return false;
-  }
 }

@@ -1,5 +1,5 @@
 /** How `work` shares and acknowledges messages, and how `consume` handles outages and stops. */
-import { expect, vi } from 'vitest';
+import { expect, onTestFinished, vi } from 'vitest';
 import { ClaimSize } from '../../lib/client/claim-size.ts';
 import { Nack } from '../../lib/client/nack.ts';
 import { systemTimer } from '../../lib/client/timer.ts';
@@ -186,6 +186,19 @@ test.for([
     expect(claimSize.next(1)).toBe(size);
   },
 );
+
+test.for([
+  { memoryMb: 128, size: 100 },
+  { memoryMb: 256, size: 500 },
+])('a fast worker in a function of $memoryMb MB claims $size', ({ memoryMb, size }) => {
+  vi.stubEnv('AWS_LAMBDA_FUNCTION_MEMORY_SIZE', String(memoryMb));
+  onTestFinished(() => vi.unstubAllEnvs());
+  const claimSize = new ClaimSize({ now: () => 0 });
+  const onFinished = claimSize.measure(8);
+  for (let count = 0; count < 400; count++) onFinished();
+
+  expect(claimSize.next(1)).toBe(size);
+});
 
 test('a follower that polls takes as many messages a page as when it catches up', async ({
   api,
