@@ -17,6 +17,13 @@ import type { Tail } from '../streams/tail-item.ts';
 
 /** The commit is durable, so its response does not wait for a slow bucket. */
 export const DERIVING_MS_MAX = 400;
+/**
+ * Per process. The streams of a fanout exchange complete their bundles in the same request, and no timer can interrupt
+ * the CPU time of all their GETs.
+ */
+export const DERIVING_SLOTS = 4;
+/** A bundle that starts later would most likely be aborted. */
+const QUEUED_MS_MAX = DERIVING_MS_MAX / 2;
 
 interface BundleInput {
   readonly streamId: StreamId;
@@ -43,16 +50,21 @@ function refsCompletedAt(tail: Tail, base: number): readonly PlacedRef[] {
   return count % DERIVED_REFS === 0 ? refs.slice(-DERIVED_REFS) : [];
 }
 
-/** Leaves no request open. */
+/** Leaves no request open. The bundles that it queues behind have earlier deadlines. */
 async function writeInTime(context: AwsContext, input: BundleInput): Promise<void> {
-  const { clock, metrics, telemetry } = context;
+  const { clock, metrics, telemetry, derivingSlots } = context;
   const ended = new AbortController();
-  const writing = write(context, input, ended.signal).catch((error: unknown) => {
-    if (!(error instanceof StoreError))
-      telemetry.error('tail_upkeep_failed', { stream_id: input.streamId, error });
-    return false;
+  const startMs = clock.elapsedMs();
+  const deadline = clock.wait(DERIVING_MS_MAX, ended.signal);
+  const isWritten = await derivingSlots.run(async () => {
+    if (clock.elapsedMs() - startMs > QUEUED_MS_MAX) return false;
+    const writing = write(context, input, ended.signal).catch((error: unknown) => {
+      if (!(error instanceof StoreError))
+        telemetry.error('tail_upkeep_failed', { stream_id: input.streamId, error });
+      return false;
+    });
+    return await Promise.race([writing, deadline]);
   });
-  const isWritten = await Promise.race([writing, clock.wait(DERIVING_MS_MAX, ended.signal)]);
   ended.abort();
   metrics.derivedBundles[isWritten ? 'written' : 'abandoned'].add(1);
 }

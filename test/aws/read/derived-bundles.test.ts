@@ -8,7 +8,7 @@ import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { append, publish, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { watchRequests } from '../../support/aws/watch-requests.ts';
-import { batchOfSize } from '../../support/batches.ts';
+import { batchOfSize, idOf } from '../../support/batches.ts';
 import { all, offsets } from '../../support/client/client-api.ts';
 import { range } from '../../support/read/read-steps.ts';
 import {
@@ -184,6 +184,54 @@ test.for(['get', 'put'])(
     expect([bundlesIn(store), writer.told]).toEqual([[], []]);
   },
 );
+
+/** Streams that each lack one commit for a bundle, as those of a fanout exchange do at the same time. */
+async function openFanOut(count: number) {
+  const store = openMemoryAws(FUNCTION);
+  const timeMs = store.clock.nowMs();
+  const appends = range(1, count + 1).map((at) =>
+    append(['a'], { stream: `s${at}`, createAs: idOf(at), timeMs }),
+  );
+  for (const _ of range(0, 31)) await store.log.commit(appends);
+  return { store, appends };
+}
+
+test('T26: a request to many streams writes their bundles four at a time', async () => {
+  const { store, appends } = await openFanOut(10);
+  const gets = watchRequests('get');
+  await store.another({ ...FUNCTION, objects: gets.wrap }).log.commit(appends);
+
+  expect([store.objects.names().filter(isBundle).length, gets.peak]).toEqual([10, 4 * 15]);
+});
+
+test('T26: a request to many streams waits once for a slow bucket, and starts no bundle late', async () => {
+  const { store, appends } = await openFanOut(10);
+  let gets = 0;
+  const objects = deriving('get', () => new Promise(() => gets++));
+  const writer = store.another({ ...FUNCTION, objects });
+  const committing = writer.log.commit(appends);
+  await turn();
+  await store.clock.advance(DERIVING_MS_MAX);
+
+  expect(await committing).toMatchObject(Array(10).fill({ kind: 'stored' }));
+  expect(gets).toBe(4 * 15);
+  expect(writer.metrics()).toContain('varve_aws_derived_bundles_total{outcome="abandoned"} 10\n');
+});
+
+test('T26 O18: a bundle gives the timestamps of its chunks, although clocks differ', async () => {
+  const store = await openBusy(16);
+  const writers = [store.another(FUNCTION), store.another(FUNCTION)];
+  for (const at of range(0, 16)) {
+    const timeMs = store.clock.nowMs() + at + 50 * (at % 2);
+    await publish(writers[at % 2], append(['a'], { timeMs }));
+  }
+  const fromChunks = await read(store.another(), 16, 32);
+  await store.clock.advance(1_000);
+  const gets = watchRequests('get');
+
+  expect(await read(store.another({ objects: gets.wrap }), 16, 32)).toEqual(fromChunks);
+  expect(gets.calls).toHaveLength(1);
+});
 
 test('T26: a server responds before its bundle is written', async () => {
   const store = await openBusy(31);
