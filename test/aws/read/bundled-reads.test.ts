@@ -1,5 +1,7 @@
 /** Readers and the packer count a flushed bundle as one object, and read unflushed items in batches. */
 import { expect, test } from 'vitest';
+import { ChunkReader } from '../../../lib/aws/read/chunk-reader.ts';
+import { refsBefore } from '../../../lib/aws/streams/stream-index.ts';
 import { STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { watchRequests } from '../../support/aws/watch-requests.ts';
@@ -125,4 +127,19 @@ test('T18 O16: a lost express bundle is an error', async () => {
   const range = { streamId: STREAM_ID, from: 0, end: COUNT, bytesMax: 1e6 };
 
   await expect(store.another().log.readChunks(range)).rejects.toThrow(/-32 is missing/);
+});
+
+test('T18: a damaged item fails at its own ref, and not at the start of its batch', async () => {
+  const store = await openUnflushed();
+  const item = store.table
+    .items()
+    .filter(({ k, b }) => k.S.startsWith('Z') && b)
+    .toSorted((one, other) => one.s.S.localeCompare(other.s.S))[10];
+  await store.table.put({ item: { ...item, b: { B: Uint8Array.of(1) } } }, 'repair');
+  const refs = await refsBefore(store.table, STREAM_ID, 0);
+  const chunks = new ChunkReader({ ...store, throttledMs: () => Number.NEGATIVE_INFINITY });
+  const loading = chunks.loadAll(STREAM_ID, refs);
+  for (const ref of refs.slice(0, 10)) expect((await loading.next()).value[0]).toBe(ref);
+
+  await expect(loading.next()).rejects.toMatchObject({ kind: 'corrupt' });
 });

@@ -1,8 +1,10 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { queryObjects } from 'node:v8';
+import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   ReadWindow,
+  Replacement,
   SHARE_OBJECTS,
   WINDOW_BYTES,
   WINDOW_OBJECTS,
@@ -91,4 +93,50 @@ test('a read does not keep the results that it has yielded', async () => {
   // Counts after a garbage collection. The suspended read still has the last one.
   expect(queryObjects(Loaded, { format: 'count' })).toBeLessThanOrEqual(1);
   expect((await read.next()).done).toBe(true);
+});
+
+const { entry: entryArbitrary } = fc.letrec((tie) => ({
+  entry: fc
+    .record({
+      ownBytes: fc.constantFrom(0, 256, WINDOW_BYTES / 4),
+      weight: fc.constantFrom(1, 8, 16),
+      turns: fc.nat(5),
+      fails: fc.nat(40).map((value) => value === 20),
+      replacements: fc.oneof(
+        { maxDepth: 2 },
+        fc.constant([]),
+        fc.array(tie('entry'), { maxLength: 4 }),
+      ),
+    })
+    .map((entry) => {
+      const replacedBytes = entry.replacements.reduce((sum, { bytes }) => sum + bytes, 0);
+      return { ...entry, bytes: entry.replacements.length > 0 ? replacedBytes : entry.ownBytes };
+    }),
+}));
+
+const leavesOf = (entry) =>
+  entry.replacements.length > 0 ? entry.replacements.flatMap(leavesOf) : [entry];
+
+async function respond(entry) {
+  for (let turns = 0; turns < entry.turns; turns++) await turn();
+  if (entry.replacements.length > 0) return new Replacement(entry.replacements);
+  if (entry.fails) throw new Error('down', { cause: entry });
+  return entry;
+}
+
+test('replacements keep the order, and a read yields everything before its first failure', async () => {
+  const window = new ReadWindow();
+  const check = async (entries) => {
+    const leaves = entries.flatMap(leavesOf);
+    const failing = leaves.find(({ fails }) => fails);
+    const taken = [];
+    const read = async () => {
+      for await (const [, loaded] of window.load(entries, respond)) taken.push(loaded);
+    };
+
+    expect(await read().catch((error) => error.cause ?? error)).toBe(failing);
+    expect(taken).toEqual(leaves.slice(0, failing && leaves.indexOf(failing)));
+  };
+
+  await fc.assert(fc.asyncProperty(fc.array(entryArbitrary), check), { numRuns: 200 });
 });
