@@ -219,3 +219,21 @@ test('a follower that polls takes as many messages a page as when it catches up'
 
   expect(limits).toEqual(['10000', '10000']);
 });
+
+test('a fast worker on a super stream claims more than on a stream', async ({ api }) => {
+  const sizes = [];
+  const { varve } = await setUp(api, 1, {
+    timer: { ...systemTimer, now: () => 0 },
+    fetch: (url, init) => {
+      if (url.includes('/receive')) sizes.push(JSON.parse(Buffer.from(init.body)).max);
+      return fetchOf(api)(url, init);
+    },
+  });
+  const orders = varve.superStream('orders');
+  await orders.declare({ partitions: 2 });
+  await orders.publish(Array(400).fill({ key: 'a', text: 'm' }));
+  await orders.group('g').declare({ start: 'first' });
+  await orders.group('g').work(() => {}, { stopWhenIdle: true });
+
+  expect(Math.max(...sizes)).toBe(500);
+});
