@@ -82,20 +82,22 @@ function singleMessages(workload: Workload): readonly string[] {
   ];
 }
 
-/** Returns undefined if Kinesis is never cheaper. Counts only Varve's per-message costs. */
+/** In messages a month. A message's price changes with the rate, so this bisects. Undefined if the bills do not cross. */
 export function kinesisBreakEven(workload: Workload): number | undefined {
-  const single = { ...workload, batch: 1, streams: 1 };
-  // The break-even is far below the rate at which a stream pays for derived bundles.
-  const many = { ...single, messagesPerSecond: 20 };
-  const perMessage = (bill: (of: Workload) => Bill) => {
-    const least = { ...single, messagesPerSecond: 1 };
-    const more = volumeOf(many).messages - volumeOf(least).messages;
-    return (bill(many).usd - bill(least).usd) / more;
+  const isKinesisCheaper = (messages: number): boolean => {
+    const messagesPerSecond = messages / SECONDS_PER_MONTH;
+    const single = { ...workload, batch: 1, streams: 1, messagesPerSecond };
+    return kinesisOnDemand(single).usd < varveBill(single).usd;
   };
-  const [own, theirs] = [perMessage(varveBill), perMessage(kinesisOnDemand)];
-  const idle = { ...single, messagesPerSecond: 1 / SECONDS_PER_MONTH };
-  const ahead = kinesisOnDemand(idle).usd - varveBill(idle).usd;
-  return own > theirs && ahead > 0 ? ahead / (own - theirs) : undefined;
+  let low = 1;
+  let high = 1e12;
+  if (isKinesisCheaper(low) || !isKinesisCheaper(high)) return undefined;
+  while (high / low > 1.001) {
+    const middle = Math.sqrt(low * high);
+    if (isKinesisCheaper(middle)) high = middle;
+    else low = middle;
+  }
+  return high;
 }
 
 function latency({ memoryMb }: Workload): string {

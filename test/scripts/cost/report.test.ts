@@ -50,8 +50,8 @@ test('Kinesis is cheaper for single messages only above the break-even point', (
     return (own ?? 0) - (kinesis ?? 0);
   };
 
-  expect(difference(0.9)).toBeLessThan(0);
-  expect(difference(1.1)).toBeGreaterThan(0);
+  expect(difference(0.99)).toBeLessThan(0);
+  expect(difference(1.01)).toBeGreaterThan(0);
 });
 
 test('the latency of an acknowledgement includes CPU time', () => {
