@@ -40,19 +40,22 @@ test('shows the cost with batching for a workload of single messages', () => {
   expect(report(2)).not.toContain('In batches');
 });
 
-test('Kinesis is cheaper for single messages only above the break-even point', () => {
-  const single = { ...tracked(1), readEveryMs: 60_000 };
-  const messages = kinesisBreakEven(single) ?? 0;
-  const difference = (share: number) => {
-    const messagesPerSecond = (share * messages) / SECONDS_PER_MONTH;
-    const bills = [varveBill, ...[peerBills].map((bills) => (of: typeof single) => bills(of)[0])];
-    const [own, kinesis] = bills.map((bill) => bill({ ...single, messagesPerSecond })?.usd ?? 0);
-    return (own ?? 0) - (kinesis ?? 0);
-  };
+test.each([1_000, 60_000])(
+  'with polls every %i ms, Kinesis is cheaper only above the break-even point',
+  (readEveryMs) => {
+    const single = { ...tracked(1), readEveryMs };
+    const messages = kinesisBreakEven(single) ?? 0;
+    const difference = (share: number) => {
+      const messagesPerSecond = (share * messages) / SECONDS_PER_MONTH;
+      const bills = [varveBill, ...[peerBills].map((bills) => (of: typeof single) => bills(of)[0])];
+      const [own, kinesis] = bills.map((bill) => bill({ ...single, messagesPerSecond })?.usd ?? 0);
+      return (own ?? 0) - (kinesis ?? 0);
+    };
 
-  expect(difference(0.99)).toBeLessThan(0);
-  expect(difference(1.01)).toBeGreaterThan(0);
-});
+    expect(difference(0.99)).toBeLessThan(0);
+    expect(difference(1.01)).toBeGreaterThan(0);
+  },
+);
 
 test('the latency of an acknowledgement includes CPU time', () => {
   // A PUT and a write take 65 ms, and 6.8 ms of CPU time are stretched by the share of a core.
