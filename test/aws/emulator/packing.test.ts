@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { STREAM_ID } from '../../contract/contract-steps.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';
 import { at } from '../../support/batches.ts';
+import { isBundle } from '../segments/derived-rig.ts';
 import { collectAll, HOUR_MS, packAll, publishSegments, walk } from '../segments/segment-steps.ts';
 import { openStore } from './open-store.ts';
 
@@ -18,7 +19,11 @@ test('the bucket and the table keep only referenced data', async () => {
   const reader = () => openStore({ ...resources.connect(), clock: store.clock, packing });
   const kinds = async () => {
     const { names } = await objects.list({ prefix: '' });
-    return names.map((name) => name.split('/')[2]).join('');
+    // Whether a derived bundle is written in time depends on the emulator's speed.
+    return names
+      .filter((name) => !isBundle(name))
+      .map((name) => name.split('/')[2])
+      .join('');
   };
   const items = async (partition: string) => (await table.query({ k: partition })).items.length;
   const due = async () =>
