@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { CLAIM_BYTES_MAX } from '../../../lib/services/push/held-claim.ts';
 import { READS_AHEAD_MAX, ReadAhead } from '../../../lib/services/push/read-ahead.ts';
-import { DONE, GROUP, HOOK, pushing } from '../../support/push/pushing.ts';
+import { DONE, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 
 function open() {
   const ranges: { from: number; end: number; bytesMax: number }[] = [];
@@ -39,26 +39,30 @@ test('the bytes beyond the cursor are bounded', async () => {
 });
 
 test.each([
-  [true, {}],
-  [false, { rate: { calls: 1, per: '1s' } }],
-])('PU7: the next message is read during a call: %s with %j', async (isRead, fields) => {
-  const starts: number[] = [];
-  const push = pushing({
-    store: 'aws',
-    wrapLog: (log) => ({
-      ...log,
-      readChunks(range) {
-        starts.push(range.from);
-        return log.readChunks(range);
-      },
-    }),
-  });
-  push.handler = () => push.after(5_000, DONE);
-  await push.declare(GROUP);
-  await push.publish(GROUP, 'a', ...Array(20).fill('b'));
-  await push.request(`PUT ${GROUP}/push`, { ...HOOK, batch_size: 1, concurrency: 1, ...fields });
-  await push.pass(2_000);
+  [true, GROUP, {}],
+  [true, QUEUE, {}],
+  [false, GROUP, { rate: { calls: 1, per: '1s' } }],
+])(
+  'PU7: the next message is read during a call: %s for %s with %j',
+  async (isRead, owner, fields) => {
+    const starts: number[] = [];
+    const push = pushing({
+      store: 'aws',
+      wrapLog: (log) => ({
+        ...log,
+        readChunks(range) {
+          starts.push(range.from);
+          return log.readChunks(range);
+        },
+      }),
+    });
+    push.handler = () => push.after(5_000, DONE);
+    await push.declare(owner);
+    await push.publish(owner, 'a', ...Array(20).fill('b'));
+    await push.request(`PUT ${owner}/push`, { ...HOOK, batch_size: 1, concurrency: 1, ...fields });
+    await push.pass(2_000);
 
-  expect(push.texts()).toEqual(['a']);
-  expect(starts.includes(1)).toBe(isRead);
-});
+    expect(push.texts()).toEqual(['a']);
+    expect(starts.includes(1)).toBe(isRead);
+  },
+);
