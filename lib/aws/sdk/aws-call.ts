@@ -184,15 +184,18 @@ async function withTimeout<Result>(
 ): Promise<Result> {
   request.signal?.throwIfAborted();
   const abort = new AbortController();
-  const late = Promise.withResolvers<never>();
-  const end = (): void => {
-    late.reject(new AttemptTimeout());
-    abort.abort();
-  };
+  let end = (): void => {};
+  // Not Promise.withResolvers: the deployment plugin also runs on Node 20.
+  const late = new Promise<never>((_, reject) => {
+    end = () => {
+      reject(new AttemptTimeout());
+      abort.abort();
+    };
+  });
   const cancel = clock.alarm(limitMs, end);
   request.signal?.addEventListener('abort', end);
   try {
-    return await Promise.race([request.send(abort.signal), late.promise]);
+    return await Promise.race([request.send(abort.signal), late]);
   } finally {
     cancel();
     request.signal?.removeEventListener('abort', end);
