@@ -1,4 +1,4 @@
-/** What a workload's derived bundles use in a month (PROTOCOL R46). Publishes are assumed to arrive at random times. */
+/** Estimates the monthly requests and compute of derived bundles (PROTOCOL R46). Publishes are assumed to arrive at random times. */
 import {
   DERIVED_BYTES_MAX,
   DERIVED_REFS,
@@ -11,7 +11,7 @@ import { publishRate, volumeOf } from './volume.ts';
 import type { Workload } from './workload.ts';
 
 export interface DerivedUsage {
-  /** Of the publishes. */
+  /** The fraction of publishes that are in a derived bundle. */
   readonly share: number;
   readonly units: Units;
   readonly apiSeconds: number;

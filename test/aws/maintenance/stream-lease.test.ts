@@ -56,7 +56,8 @@ test('a second maintainer skips a leased stream, and returns later', async () =>
   await store.clock.advance(LEASE_MS);
   await maintain(store);
   expect(objectsOf(store, 'pieces')).toHaveLength(2);
-  expect(store.objects.calls.put).toBe(objectsOf(store, 'chunks').length + 2);
+  // The chunks, one derived bundle and the pieces.
+  expect(store.objects.calls.put).toBe(41 + 1 + 2);
 });
 
 test('a maintainer whose lease expired does not overwrite what others packed', async () => {

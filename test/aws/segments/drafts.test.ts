@@ -118,7 +118,8 @@ test('T24 U1: before the upgrade there are no drafts and no tags', async () => {
 
   expect(rig.large()).toEqual([]);
   await rig.objects.deleteMany(bundlesIn(rig));
-  expect((await rig.costOfRead({ key: 'k7' })).gets).toBeGreaterThanOrEqual(256);
+  // Every chunk, and the missing bundle of each index item but the first.
+  expect((await rig.costOfRead({ key: 'k7' })).gets).toBe(256 + 15);
 });
 
 test.for([{ maxAge: '1h' }, { segmentMaxBytes: 10 }])(
