@@ -406,9 +406,10 @@ export function functionArn(
 }
 
 /** Never a warning: that would fail the `cdk synth --strict` of a stack that a release accepted (SPEC CDK4). */
-function note(
+export function note(
   scope: Construct,
   id:
+    | 'assist'
     | 'dead-letters'
     | 'first-deployment'
     | 'number'

@@ -17,14 +17,16 @@ import type { CfnTable } from 'aws-cdk-lib/aws-dynamodb';
 import { type CfnManagedPolicy, type CfnRole, PolicyStatement } from 'aws-cdk-lib/aws-iam';
 import type { CfnFunction } from 'aws-cdk-lib/aws-lambda';
 import { Asset } from 'aws-cdk-lib/aws-s3-assets';
-import { CfnInclude } from 'aws-cdk-lib/cloudformation-include';
+import type { CfnInclude } from 'aws-cdk-lib/cloudformation-include';
 import type { Construct } from 'constructs';
 import { parse } from 'yaml';
 import { capacityWarning } from '../core/log/auto-express-setting.ts';
 import { asFields } from '../wire/fields.ts';
+import { findAdaptedAlone, removeAssist, WatchedInclude } from './assist.ts';
 import type { Fields } from './definitions.ts';
 import { deployedUrlOnEmulator } from './emulator-url.ts';
-import { allow, built, functionArn, type StageProps, VarveStage } from './stage.ts';
+import { suppressWildcards } from './nag-suppressions.ts';
+import { allow, built, functionArn, note, type StageProps, VarveStage } from './stage.ts';
 
 export type { Definitions, Fields, PushSettings } from './definitions.ts';
 export type { ConnectOptions, PushSource, StageProps, VarveStage } from './stage.ts';
@@ -36,6 +38,11 @@ export interface VarveProps extends StageProps {
   readonly template?: string;
   /** An emulator's URL, such as `http://127.0.0.1:4566`. Selects the settings of the stage `local`. */
   readonly emulator?: string | undefined;
+  /**
+   * Whether the stage has the function `assist`, which shares a backlog of `maintain` and `deliver`. By default it does,
+   * unless the application adapts those through `resources`, and not `assist`.
+   */
+  readonly assist?: boolean | undefined;
 }
 
 interface Parameter {
@@ -73,10 +80,12 @@ export class Varve extends VarveStage {
     const { template: folder = built('template'), emulator } = props;
     this.#template = JSON.parse(readFileSync(join(folder, 'template.json'), 'utf8'));
     const parameters = parametersOf(this.#template, props);
-    this.resources = include(this, this.#template, parameters);
+    const resources = include(this, this.#template, parameters);
+    this.resources = resources;
     this.#warnOfCapacity(parameters);
     this.#configureFunctions(folder);
     this.acknowledge(this.resources, ACKNOWLEDGED);
+    suppressWildcards(resources);
     for (const name of ['Url', 'ScopedUrl']) {
       if (!emulator || !this.#template.Outputs[name]) continue;
       this.resources.getOutput(name).value = deployedUrlOnEmulator(emulator, this.output(name));
@@ -92,6 +101,7 @@ export class Varve extends VarveStage {
     if (props.definitions && url?.Properties['AuthType'] !== 'AWS_IAM')
       throw new Error('definitions need url_authorizer aws_iam; with tokens, use varve apply');
     this.#applyDefinitions();
+    this.#chooseAssist(resources, props);
     if (!emulator) this.noteFirstDeployment();
   }
 
@@ -114,6 +124,31 @@ export class Varve extends VarveStage {
     const warning = capacityWarning(AutoExpress, TableWriteUnits);
     if (warning)
       Annotations.of(this).addWarningV2('varve:capacity', `${warning.detail}; ${warning.fix}`);
+  }
+
+  /** At synthesis, when the application has made its changes. */
+  #chooseAssist(resources: WatchedInclude, { assist }: VarveProps): void {
+    const hasAssist = () => resources.node.tryFindChild('AssistLambdaFunction') !== undefined;
+    if (assist !== undefined && typeof assist !== 'boolean')
+      throw new Error(`assist must be true or false, not ${JSON.stringify(assist)}`);
+    if (assist && !hasAssist())
+      throw new Error('assist needs a template from 0.7.0 or later; run varve template again');
+    const remove = () => removeAssist(resources, this.node.findChild('Definitions'));
+    if (assist === false) remove();
+    if (assist !== undefined) return;
+
+    resources.lookedUp.clear();
+    const visit = (visited: Construct) => {
+      const adapted = visited === resources && hasAssist() && findAdaptedAlone(resources);
+      if (!adapted) return;
+      remove();
+      note(
+        this,
+        'assist',
+        `This stage has no assist function to share a backlog, because the application uses ${adapted} and nothing of assist; make any change that AssistLambdaFunction, AssistRole and AssistLogGroup also need, and set assist: true`,
+      );
+    };
+    Aspects.of(resources).add({ visit }, { priority: AspectPriority.MUTATING });
   }
 
   #configureFunctions(folder: string): void {
@@ -228,7 +263,7 @@ function include(
   scope: Construct,
   { Conditions, Parameters, Resources, Outputs }: Template,
   parameters: Fields,
-): CfnInclude {
+): WatchedInclude {
   const evaluate = (node: unknown): unknown => {
     const {
       Ref,
@@ -259,7 +294,11 @@ function include(
   try {
     const templateFile = join(folder, 'template.json');
     writeFileSync(templateFile, decided);
-    return new CfnInclude(scope, 'Stack', { templateFile, parameters, preserveLogicalIds: false });
+    return new WatchedInclude(scope, 'Stack', {
+      templateFile,
+      parameters,
+      preserveLogicalIds: false,
+    });
   } finally {
     rmSync(folder, { recursive: true });
   }

@@ -51,7 +51,7 @@ export function tally(findings: readonly Finding[]) {
 export const REPAIR = 'see "Repair a stage" in docs/stage.md';
 /** A stage of any release has these, and cannot work without them. */
 export const REQUIRED_FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
-/** Every stage of this version has these. */
+/** A stage of this version has these, unless CDK leaves out `assist`. */
 export const FUNCTIONS = [...REQUIRED_FUNCTIONS, 'assist'] as const;
 export const ASSIST_CALLERS = ['deliver', 'maintain'] as const;
 
@@ -194,7 +194,7 @@ export class Stage {
     return Environment.Variables[name];
   }
 
-  /** False for a stage of a release before 0.7.0. It asks the callers, because `assist` itself may have been deleted. */
+  /** False for a stage of a release before 0.7.0, or if CDK left it out. It asks the callers, because `assist` itself may have been deleted. */
   async usesAssist(): Promise<boolean> {
     for (const caller of ASSIST_CALLERS) {
       const found = await this.find(`${this.name}-${caller}`);
