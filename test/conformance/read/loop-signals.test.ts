@@ -82,6 +82,7 @@ clockTest.for([{}, { key: 'a' }])(
     expect(first.json()).not.toHaveProperty('until_reached');
     expect(first.headers.has('varve-until-reached')).toBe(false);
     expect(last.json()).toMatchObject({ next: 2, until_reached: true, up_to_date: false });
+    expect(last.json()).toMatchObject({ poll_after_ms: 0 });
     expect(describeAnswer(`GET ${STREAM}/messages`, last).faults).toEqual([]);
     expect(await readPage(api, { ...query, from: 2, wait: 20 })).toMatchObject({
       messages: [],
