@@ -13,14 +13,15 @@ import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-/** The last build of the oldest supported layout, and releases 0.2.0 to 0.5.0. */
+/** The last build of the oldest supported layout, and releases 0.2.0 to 0.6.0. A short run keeps the latest upgrade. */
 const BUILDS = [
   { commit: '5953e7a', version: 4 },
   { commit: '0df8ad3d', version: 7 },
   { commit: '1efb4520', version: 8 },
   { commit: '46778c93', version: 9 },
   { commit: '970bc4ec', version: 10 },
-].slice(IS_SHORT ? -1 : 0);
+  { commit: '4079eaf0', version: 11 },
+].filter(({ version }) => !IS_SHORT || version === LAYOUT_VERSION - 1);
 const MINUTE_MS = 60_000;
 /** More than a group's root holds, so that claims go to lanes. */
 const MEMBERS = 70;
@@ -319,7 +320,10 @@ function testBeside({ commit, version }) {
         return (await Array.fromAsync(stream.read({ from: MEMBERS, sourceId })))[0];
       };
       const { sourceId } = await read(newer);
-      expect(await read(older, sourceId)).toMatchObject({ offset: MEMBERS, sourceId: undefined });
+      expect(await read(older, sourceId)).toMatchObject({
+        offset: MEMBERS,
+        sourceId: version >= 11 ? sourceId : undefined,
+      });
     });
 
   // A build of the current layout has no upgrade to go through.
