@@ -54,6 +54,8 @@ export interface ChunkRange {
   readonly bytesMax: number;
   /** A store that needs a request for each chunk returns only what it can fetch at once. */
   readonly isOneRound?: boolean;
+  /** Nothing waits for the result, so the store lets other work go first. */
+  readonly isBackground?: boolean;
   /** The logical bytes that a scan still expects to search, for reading ahead. Absent if its page is small. */
   readonly expectedBytes?: number | undefined;
 }

@@ -189,10 +189,10 @@ async function addObjects(
   page: ChunkPage<BlockFilter>,
   refs: readonly PlacedRef[],
 ): Promise<Missing | undefined> {
-  const { streamId } = page.range;
+  const { streamId, isBackground } = page.range;
   const tag = page.filter?.key && tagOfKey(page.filter.key);
   const wanted = refs.filter(({ keyTag = tag }) => tag === undefined || keyTag === tag);
-  for await (const [ref, chunks] of context.chunks.loadAll(streamId, wanted)) {
+  for await (const [ref, chunks] of context.chunks.loadAll(streamId, wanted, { isBackground })) {
     if (chunks === undefined) {
       // It is reported as the start of the next page.
       page.skipTo(ref.base);

@@ -2,7 +2,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { DERIVING_MS_MAX } from '../../../lib/aws/publish/derive-bundle.ts';
-import { WINDOW_OBJECTS } from '../../../lib/aws/read/read-window.ts';
+import { BACKGROUND_OBJECTS, WINDOW_OBJECTS } from '../../../lib/aws/read/read-window.ts';
 import { encodeChunkObject } from '../../../lib/format/chunk-object.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { append, publish, STREAM_ID } from '../../contract/contract-steps.ts';
@@ -327,4 +327,14 @@ test('a reader with cached index items changes to the piece of a packed segment'
 
   expect(await read(reader, 40, 320)).toHaveLength(280);
   expect(gets.calls).toEqual([]);
+});
+
+test('a read in the background has few requests open for chunks whose bundles are too young', async () => {
+  const store = await openBusy(64);
+  const gets = watchRequests('get');
+  const { log } = store.another({ objects: gets.wrap });
+  const chunkRange = { streamId: STREAM_ID, from: 0, end: 64, bytesMax: 1 << 20 };
+
+  expect(await log.readChunks({ ...chunkRange, isBackground: true })).toHaveLength(64);
+  expect(gets.peak).toBe(BACKGROUND_OBJECTS);
 });

@@ -3,6 +3,7 @@ import { queryObjects } from 'node:v8';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
+  BACKGROUND_OBJECTS,
   ReadWindow,
   Replacement,
   SHARE_OBJECTS,
@@ -12,7 +13,7 @@ import {
 import { SOCKETS_MAX } from '../../../lib/aws/sdk/connection-pool.ts';
 
 /** A read whose requests end when the test says so. */
-function begin(window: ReadWindow, sizes: readonly number[]) {
+function begin(window: ReadWindow, sizes: readonly number[], options = {}) {
   const requests: PromiseWithResolvers<void>[] = [];
   const taken: number[] = [];
   const refs = sizes.map((bytes, at) => ({ bytes, at }));
@@ -22,7 +23,7 @@ function begin(window: ReadWindow, sizes: readonly number[]) {
     return response.promise;
   };
   const read = async () => {
-    for await (const [{ at }] of window.load(refs, request)) taken.push(at);
+    for await (const [{ at }] of window.load(refs, request, options)) taken.push(at);
   };
   const answer = async (from: number, end: number) => {
     for (const { resolve } of requests.slice(from, end)) resolve();
@@ -68,6 +69,21 @@ test('concurrent reads share the window, within the sockets of the SDK', async (
   await first.answer(0, WINDOW_OBJECTS);
   await second.answer(0, 1);
   expect(second.requests).toHaveLength(WINDOW_OBJECTS + 1);
+});
+
+test('reads in the background leave most of the window to others, and still advance', async () => {
+  const window = new ReadWindow();
+  const first = begin(window, small(100), { isBackground: true });
+  const second = begin(window, small(100), { isBackground: true });
+  const urgent = begin(window, small(100));
+  expect([first, second, urgent].map(({ requests }) => requests.length)).toEqual([
+    BACKGROUND_OBJECTS,
+    1,
+    WINDOW_OBJECTS - BACKGROUND_OBJECTS - 1,
+  ]);
+
+  await second.answer(0, 1);
+  expect(second.requests).toHaveLength(2);
 });
 
 test('a failure starts no further request, and frees the window', async () => {

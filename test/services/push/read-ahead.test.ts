@@ -20,7 +20,7 @@ test('a backlog is read ahead once, and again after a seek', async () => {
   const advance = open();
 
   expect(await advance(10, 20)).toEqual([]);
-  expect(await advance(10, 40)).toMatchObject([{ from: 10, end: 40 }]);
+  expect(await advance(10, 40)).toMatchObject([{ from: 10, end: 40, isBackground: true }]);
   expect(await advance(15, 50)).toMatchObject([{ from: 40, end: 50 }]);
   expect(await advance(15, 50)).toEqual([]);
   expect(await advance(0, 50)).toMatchObject([{ from: 0, end: 50 }]);
