@@ -73,8 +73,9 @@ export function createMemoryObjects(): MemoryObjects {
     async list({ prefix, page, namesMax = NAMES_MAX }) {
       calls.list++;
       const rest: string[] = [];
-      for (const [name] of objects.range(prefix, undefined, false)) {
-        if (!name.startsWith(prefix)) break;
+      const from = page !== undefined && isBehind(page, prefix) ? page : prefix;
+      for (const [name] of objects.range(from, undefined, false)) {
+        if (!name.startsWith(prefix) || rest.length > namesMax) break;
         // A page token is the last name of the previous page.
         if (page === undefined || isBehind(name, page)) rest.push(name);
       }
