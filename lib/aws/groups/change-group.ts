@@ -83,7 +83,7 @@ async function outcomeOfError(
   { group, change, startMs }: Omit<LostResponse, 'error'> & { readonly startMs: number },
 ): Promise<ChangeOutcome> {
   if (change.isContested && wasThrottled(context, error, startMs)) {
-    await waitOutOverload(context, 0);
+    await waitOutOverload(context, 0, 'congestion');
     return { kind: 'conflict' };
   }
   if (!(error instanceof StoreError) || error.sideEffects === 'none') throw error;

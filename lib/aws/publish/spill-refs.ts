@@ -26,8 +26,13 @@ export function refsPerIndexItem({ refs, publishers, valuesRecorded, journal }: 
   return hasRoom && refs[0]?.isExpress ? EXPRESS_REFS_PER_INDEX_ITEM : REFS_PER_INDEX_ITEM;
 }
 
+/** The ref with which the tail got a further index item ahead of its spills. */
+export function excessRef(tail: Tail): TailRef | undefined {
+  return tail.refs[refsPerIndexItem(tail) + REFS_PER_INDEX_ITEM - 1];
+}
+
 export function isSpillStarved(context: AwsContext, tail: Tail): boolean {
-  const excess = tail.refs[refsPerIndexItem(tail) + REFS_PER_INDEX_ITEM - 1];
+  const excess = excessRef(tail);
   return excess !== undefined && isStarved(context, excess.timeMs);
 }
 
