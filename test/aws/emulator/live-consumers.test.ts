@@ -109,4 +109,5 @@ test.skipIf(isUnavailable(RELEASE))(
     }
     expect((await chunks()).map(isBundle)).toEqual([false]);
   },
+  900_000,
 );

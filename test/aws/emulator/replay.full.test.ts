@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { loadKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
+import { loadKeyIndexes, UNINDEXED_PIECES_MAX } from '../../../lib/aws/segments/key-index-list.ts';
 import { draftListKey, keyIndexListKey } from '../../../lib/aws/shared/table-key.ts';
 import { keyIndexPrefix, segmentPrefix } from '../../../lib/format/object-key.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';
@@ -11,7 +11,8 @@ import { countGets, deploy, loadEvents } from './built-stage.ts';
 
 const EVENTS_PER_RUN = 500;
 const KEY = 'Nevada';
-const SEALED_SEGMENTS = 12;
+/** With more, an index that is built between two runs of the packer would rightly leave the rest out. */
+const SEALED_SEGMENTS = UNINDEXED_PIECES_MAX;
 const SEGMENT_EVENTS = 40;
 
 async function costOfRead(stream, selection) {
