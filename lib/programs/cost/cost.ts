@@ -3,7 +3,7 @@ import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { printableLines } from '../../core/quote.ts';
 import { peerBills } from './peer-bills.ts';
-import { costReport } from './report.ts';
+import { costReport, warningReport } from './report.ts';
 import { STAGE, varveBill } from './varve-bill.ts';
 import { FLAG_DEFAULTS, parseWorkload } from './workload.ts';
 
@@ -27,13 +27,14 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
   --push                    readers are push targets; their own functions are not included (off)
   --push-batch N            batch_size of a target (${FLAG_DEFAULTS['push-batch']})
   --handler DURATION        how long a target takes for a call (${FLAG_DEFAULTS.handler})
+  --ordering VALUE          of the targets' groups: none, key as for a projection, or stream (none)
   --express                 storage_class express, for publishes of up to about 4 KB (off)
   --auto-express VALUE      express storage while busy: true for queues, all for streams too, or false (true)
   --no-auto-express         the same as --auto-express false
   --push-memory MB          of the push function (${STAGE.pushMemoryMb})
   --provisioned             the table has provisioned capacity, 70% used (off)
   --dashboard               the stage has the CloudWatch dashboard (off)
-  --json                    print JSON
+  --json                    print JSON, and any warning on standard error
   --help
 
 Examples:
@@ -63,6 +64,7 @@ function main(): void {
       push: { type: 'boolean' },
       'push-batch': flag,
       handler: flag,
+      ordering: flag,
       express: { type: 'boolean' },
       'auto-express': flag,
       'no-auto-express': { type: 'boolean' },
@@ -83,6 +85,7 @@ function main(): void {
   const { workload } = parsed;
   const bills = { workload, varve: varveBill(workload), peers: peerBills(workload) };
   process.stdout.write(json ? `${JSON.stringify(bills)}\n` : costReport(workload));
+  if (json) process.stderr.write(warningReport(workload));
 }
 
 try {

@@ -18,25 +18,16 @@ export interface PushUsage {
 /** As in infra/stages.yml. */
 export const PUSH_MEMORY_MB = 512;
 /** A target's default. */
-const CONCURRENCY = 10;
+export const PUSH_CONCURRENCY = 10;
 /** As in lib/services/push/push-runner.ts and functions/push.ts. */
 const QUIET_SECONDS = 0.25;
 const POLLS_PER_SECOND = { idle: 10, busy: 1_000 / 70 };
 const BUSY_SECONDS = 0.5;
 const CLAIMING_SECONDS = 9 * 60;
-/** A publish's share of a runner's CPU time, in requests, as fitted to the fleet model. */
-const REQUESTS_PER_PUBLISH = { readAlone: 1.17, readWithOthers: 0.14, eachTarget: 0.13 };
 
 /** The time that a runner computes for each request that it sends. */
 function requestMs({ pushMemoryMb = PUSH_MEMORY_MB }: Workload): number {
   return elapsedMs(CPU_MS.storeCall, pushMemoryMb);
-}
-
-/** The publishes a second that one runner can push. `sharesReads`: they are express, or in derived bundles. */
-export function runnerCeiling(workload: Workload, sharesReads: boolean): number {
-  const { readAlone, readWithOthers, eachTarget } = REQUESTS_PER_PUBLISH;
-  const requests = (sharesReads ? readWithOthers : readAlone) + eachTarget * copiesOf(workload);
-  return 1_000 / (requests * requestMs(workload));
 }
 
 export function pushUsage(workload: Workload): PushUsage {
@@ -52,7 +43,7 @@ export function pushUsage(workload: Workload): PushUsage {
   const callSeconds = (push.handlerMs + tableMs + 5 * requestMs(workload)) / 1_000;
   const callsPerPublish = Math.ceil(batch / push.batchSize);
   // While every call is open, later publishes share a batch.
-  const callsMax = (streams * SECONDS_PER_MONTH * CONCURRENCY) / callSeconds;
+  const callsMax = (streams * SECONDS_PER_MONTH * PUSH_CONCURRENCY) / callSeconds;
   const publishesPerSecond = publishRate(workload);
   const { idle, busy } = POLLS_PER_SECOND;
   // So do the publishes that one poll finds.
@@ -65,7 +56,7 @@ export function pushUsage(workload: Workload): PushUsage {
 
   const busySeconds =
     (meanMs(STORE_LATENCY.s3Get) + requestMs(workload)) / 1_000 +
-    Math.ceil(callsPerPublish / CONCURRENCY) * callSeconds;
+    Math.ceil(callsPerPublish / PUSH_CONCURRENCY) * callSeconds;
   const isSaturated = calls >= callsMax;
   const asleep = isSaturated ? 0 : Math.exp(-publishesPerSecond * (busySeconds + QUIET_SECONDS));
   const wakeUps = publishes * asleep;

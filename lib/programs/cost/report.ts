@@ -1,6 +1,7 @@
 /** The text that `npm run cost` prints. */
 import { formatDuration } from '../../core/log/duration.ts';
 import type { Bill } from './bill.ts';
+import { ceilingWarnings } from './ceilings.ts';
 import { formatQuantity, formatUsd } from './format-number.ts';
 import { peerBills } from './peer-bills.ts';
 import { shortcomings } from './shortcomings.ts';
@@ -30,6 +31,18 @@ export function costReport(workload: Workload): string {
     '',
     'Where Varve loses',
     ...shortcomings(workload, own, peers).map((text) => wrapped(text)),
+    warningReport(workload),
+  ].join('\n');
+}
+
+/** Empty if the workload is within every ceiling. */
+export function warningReport(workload: Workload): string {
+  const warnings = ceilingWarnings(workload).map((text) => wrapped(text));
+  if (warnings.length === 0) return '';
+  return [
+    '',
+    'Warning: a stage may not sustain this workload (docs/capacity.md)',
+    ...warnings,
     '',
   ].join('\n');
 }

@@ -2,23 +2,13 @@
 import type { Bill } from './bill.ts';
 import { formatUsd } from './format-number.ts';
 import { computingMs } from './function-cpu.ts';
-import {
-  PUBLISHERS_IN_TAIL_MAX,
-  PUBLISHES_PER_SPILL,
-  publishWriteUnits,
-} from './operation-units.ts';
 import { kinesisOnDemand } from './peer-bills.ts';
 import { INTERNET_GIB } from './prices.ts';
-import { runnerCeiling } from './push-usage.ts';
 import { STORE_LATENCY } from './store-latency.ts';
 import { derivedUsageOf, isExpress, isPacked, varveBill } from './varve-bill.ts';
-import { publishRate, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
+import { SECONDS_PER_MONTH, volumeOf } from './volume.ts';
 import { batchMax, type Workload } from './workload.ts';
 
-/** DynamoDB's per-partition limit, which also bounds a single item. */
-const WRITE_UNITS_PER_SECOND = 1_000;
-/** About what the fleet model stores of single messages with a key or a deduplication value. */
-const CHECKED_PUBLISHES_PER_SECOND = 400;
 const BATCHES_WORTH_NAMING = [10, 100, 1_000];
 
 export function shortcomings(
@@ -33,8 +23,6 @@ export function shortcomings(
     ...singleMessages(workload),
     ...(isExpress(workload) ? [] : [latency(workload)]),
     ...busyStream(workload),
-    ...slowRunner(workload),
-    ...tooFast(workload),
     workload.push
       ? 'The push runner is billed while a target works, unlike an SQS event source mapping. The targets themselves and their retries are not in the bill.'
       : 'Polling adds up to one interval of latency. Long polls and event streams avoid that, but a function is billed while it waits (--long-poll).',
@@ -107,36 +95,10 @@ function latency({ memoryMb }: Workload): string {
   return `An acknowledgement waits for S3: median ${publish} ms, p99 above ${s3Put.p99Ms} ms; a reader at the tail waits another ${read} ms. Kinesis and SQS take tens of ms.`;
 }
 
-function isMostlyBundled(workload: Workload): boolean {
-  return derivedUsageOf(workload).share >= 0.5;
-}
-
 /** The packer's saved requests make up for half of the price. */
 function busyStream(workload: Workload): readonly string[] {
-  if (!isMostlyBundled(workload)) return [];
+  if (derivedUsageOf(workload).share < 0.5) return [];
   return [
     `Above about 60 publishes per second, a stream writes derived bundles so that its consumers keep up. They add about ${isPacked(workload) ? 5 : 11}% to the price of publishing, which the bill includes, and 110 ms to the p99 of an acknowledgement. Larger batches avoid them, and so does --auto-express all for small messages.`,
-  ];
-}
-
-function slowRunner(workload: Workload): readonly string[] {
-  const sharesReads = isExpress(workload) || isMostlyBundled(workload);
-  const ceiling = Math.round(runnerCeiling(workload, sharesReads) / 10) * 10;
-  if (!workload.push || publishRate(workload) <= ceiling) return [];
-  return [
-    `Push falls behind above about ${ceiling} publishes per second on one stream, because CPU time limits it; use larger batches, or raise --push-memory up to 1769.`,
-  ];
-}
-
-function tooFast(workload: Workload): readonly string[] {
-  const perStream = publishRate(workload);
-  // Spills write the tail too, and named publishers enlarge it.
-  const units = publishWriteUnits(Math.min(workload.publishers, PUBLISHERS_IN_TAIL_MAX));
-  const plain = Math.floor(WRITE_UNITS_PER_SECOND / (units * (1 + 1 / PUBLISHES_PER_SPILL)));
-  const isChecked = workload.idempotencyWindowMs !== undefined || workload.cacheSize !== undefined;
-  const ceiling = isChecked ? Math.min(plain, CHECKED_PUBLISHES_PER_SECOND) : plain;
-  if (perStream <= ceiling) return [];
-  return [
-    `${Math.round(perStream).toLocaleString('en')} publishes per second on one stream exceed DynamoDB's limit for one item (at most ${ceiling} publishes), and throttled functions are billed; use larger batches, or more streams or queues.`,
   ];
 }

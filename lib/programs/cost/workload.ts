@@ -1,4 +1,5 @@
 /** The workload to price: publish rate, readers and retention. */
+import { ORDERINGS, type Ordering } from '../../core/groups/group.ts';
 import { type AutoExpress, parseAutoExpress } from '../../core/log/auto-express-setting.ts';
 import {
   CACHE_SIZE_MAX,
@@ -46,7 +47,11 @@ export interface Workload {
   readonly provisioned?: true;
   readonly pushMemoryMb?: number;
   /** The readers are push targets with the default concurrency. */
-  readonly push?: { readonly batchSize: number; readonly handlerMs: number };
+  readonly push?: {
+    readonly batchSize: number;
+    readonly handlerMs: number;
+    readonly ordering?: Ordering;
+  };
 }
 
 export type ParsedWorkload =
@@ -82,6 +87,7 @@ export type Flags = { readonly [Name in FlagName]?: string | undefined } & {
   readonly 'no-auto-express'?: boolean | undefined;
   readonly provisioned?: boolean | undefined;
   readonly push?: boolean | undefined;
+  readonly ordering?: string | undefined;
   readonly dashboard?: boolean | undefined;
 };
 
@@ -135,9 +141,16 @@ function readFlags(flags: Flags): Workload {
       push: {
         batchSize: whole('push-batch', 1, PUSH_BATCH_MAX),
         handlerMs: duration('handler', text('handler'), 0),
+        ...(flags.ordering !== undefined && { ordering: readOrdering(flags.ordering) }),
       },
     }),
   };
+}
+
+function readOrdering(text: string): Ordering {
+  const ordering = ORDERINGS.find((one) => one === text);
+  if (ordering) return ordering;
+  throw new FlagError(`--ordering must be none, key or stream, not ${show(text)}`);
 }
 
 function readAutoExpress(flags: Flags): Pick<Workload, 'autoExpress'> {
@@ -182,7 +195,7 @@ function checkValues(workload: Workload): Workload {
 function checkPush(flags: Flags): Flags {
   const others = flags.push
     ? (['long-poll', 'read-every'] as const)
-    : (['push-batch', 'push-memory', 'handler'] as const);
+    : (['push-batch', 'push-memory', 'handler', 'ordering'] as const);
   const unused = others.find((name) => flags[name] !== undefined);
   if (unused === undefined) return flags;
   throw new FlagError(`--${unused} ${flags.push ? 'has no effect with' : 'needs'} --push`);

@@ -64,28 +64,6 @@ test('the latency of an acknowledgement includes CPU time', () => {
 });
 
 test.each([
-  [{ messagesPerSecond: 700, readers: 1 }, false],
-  [{ messagesPerSecond: 300, readers: 1, messageBytes: 20_000 }, true],
-  [{ messagesPerSecond: 600, readers: 3 }, true],
-  [{ messagesPerSecond: 600, readers: 3, express: true }, true],
-  [{ messagesPerSecond: 600, readers: 3, streams: 2 }, false],
-  [{ messagesPerSecond: 600, readers: 3, pushMemoryMb: 1_024 }, false],
-  [{ messagesPerSecond: 600, readers: 3, push: undefined }, false],
-])('with %j, the warning that push falls behind is %s', (change, isWarned) => {
-  const text = report(1, { push: { batchSize: 10, handlerMs: 100 }, ...change });
-
-  expect(text.includes('Push falls behind')).toBe(isWarned);
-});
-
-test('warns when the publish rate exceeds the throughput of one DynamoDB item', () => {
-  expect(report(1, { messagesPerSecond: 5_000 })).toContain(
-    '5,000 publishes per second on one stream exceed DynamoDB',
-  );
-  expect(report(1, { messagesPerSecond: 5_000, streams: 5 })).toContain('exceed DynamoDB');
-  expect(report(1, { messagesPerSecond: 5_000, streams: 6 })).not.toContain('exceed DynamoDB');
-});
-
-test.each([
   [{ messagesPerSecond: 100 }, true],
   [{ messagesPerSecond: 100, streams: 10 }, false],
   [{ messagesPerSecond: 100, express: true }, false],

@@ -1,0 +1,251 @@
+/** What a stream, a consumer and a stage sustain, and which of these ceilings a workload exceeds. */
+import { elapsedMs } from './function-cpu.ts';
+import { publishWriteUnits } from './operation-units.ts';
+import { PUSH_CONCURRENCY, PUSH_MEMORY_MB } from './push-usage.ts';
+import { isExpress, isPacked } from './varve-bill.ts';
+import { copiesOf, publishRate } from './volume.ts';
+import type { Workload } from './workload.ts';
+
+/** Rates are per second. A test compares each figure with its row in docs/capacity.md. */
+export const CEILINGS = {
+  streamPublishes: 750,
+  checkedPublishes: 300,
+  namedPublishes: 300,
+  checkedMessages: 300,
+  streamMib: 28,
+  /** Messages for one target with the default settings, by its ordering. */
+  unorderedPush: 750,
+  keyOrderPush: 450,
+  streamOrderPush: 65,
+  /** With calls of 100 and a whole core. */
+  targetMessages: 5_000,
+  /** For one runner with the default memory. */
+  threeTargets: 350,
+  batchedPush: 2_500,
+  pushedMib: 2,
+  followedMessages: 10_000,
+  followedMib: 3,
+  workerMessages: 750,
+  stagePublishes: 10_000,
+  stageMib: 500,
+  expressPublishes: 8_000,
+  expressStreams: 10_000,
+  queues: 1_000,
+  busyPushedStreams: 300,
+  quietPushedPublishes: 500,
+} as const;
+
+/** The target for which the ceilings of push were measured. */
+const MEASURED_TARGET = { batchSize: 10, handlerMs: 100 };
+/** At this many publishes a second, a stream's runner hardly sleeps. */
+const BUSY_STREAM_RATE = 10;
+const MIB = 1024 * 1024;
+const PARTITIONS = 'use more partitions of a super stream, or more queues (--streams)';
+const BATCHES = 'publish in larger batches (--batch)';
+const STAGES = 'use several stages';
+
+interface Demand {
+  readonly load: number;
+  readonly ceiling: number;
+  /** What both numbers count. */
+  readonly unit: string;
+  readonly remedy: string;
+  /** True by default. */
+  readonly applies?: boolean;
+}
+
+export function ceilingWarnings(workload: Workload): readonly string[] {
+  const demands = [
+    ...streamDemands(workload),
+    ...(workload.readers > 0 ? consumerDemands(workload) : []),
+    ...stageDemands(workload),
+  ];
+  return demands
+    .filter(({ applies = true, load, ceiling }) => applies && load > ceiling)
+    .map(
+      ({ load, ceiling, unit, remedy }) =>
+        `${show(load)} ${unit} exceed the ceiling of ${show(ceiling)}; ${remedy}.`,
+    );
+}
+
+function show(value: number): string {
+  return value.toLocaleString('en', { maximumFractionDigits: value < 100 ? 1 : 0 });
+}
+
+function messageRate({ messagesPerSecond, streams }: Workload): number {
+  return messagesPerSecond / streams;
+}
+
+function mibRate(workload: Workload): number {
+  return (messageRate(workload) * workload.messageBytes) / MIB;
+}
+
+function streamDemands(workload: Workload): readonly Demand[] {
+  const isChecked = workload.idempotencyWindowMs !== undefined || workload.cacheSize !== undefined;
+  const hasManyPublishers = publishWriteUnits(workload.publishers) > publishWriteUnits(0);
+  const unchecked = hasManyPublishers ? CEILINGS.namedPublishes : CEILINGS.streamPublishes;
+  return [
+    {
+      load: publishRate(workload),
+      ceiling: isChecked ? CEILINGS.checkedPublishes : unchecked,
+      unit: 'publishes a second to one stream',
+      remedy: `${BATCHES}${isChecked ? ' with one idempotency key for each request' : ''}, or ${PARTITIONS}`,
+    },
+    {
+      applies: isChecked && workload.batch > 1,
+      load: messageRate(workload),
+      ceiling: CEILINGS.checkedMessages,
+      unit: 'idempotency keys or deduplication values a second on one stream',
+      remedy: `use one idempotency key for each request, or ${PARTITIONS}`,
+    },
+    {
+      applies: isPacked(workload),
+      load: mibRate(workload),
+      ceiling: CEILINGS.streamMib,
+      unit: 'MiB a second to pack in one stream',
+      remedy: PARTITIONS,
+    },
+  ];
+}
+
+function consumerDemands(workload: Workload): readonly Demand[] {
+  const { push, queue, readers } = workload;
+  const load = messageRate(workload);
+  if (push) return [callDemand(load, push), ...runnerDemands(workload)];
+  if (queue) {
+    const unit = 'messages a second for each worker';
+    return [
+      {
+        load: load / readers,
+        ceiling: CEILINGS.workerMessages,
+        unit,
+        remedy: 'run more workers (--readers)',
+      },
+    ];
+  }
+  return [
+    {
+      load,
+      ceiling: CEILINGS.followedMessages,
+      unit: 'messages a second for a follower',
+      remedy: PARTITIONS,
+    },
+    {
+      load: mibRate(workload),
+      ceiling: CEILINGS.followedMib,
+      unit: 'MiB a second for a follower',
+      remedy: PARTITIONS,
+    },
+  ];
+}
+
+/** A call takes its handler's time, and the same further time as those of the measured target. */
+function callDemand(
+  load: number,
+  { batchSize, handlerMs, ordering = 'none' }: NonNullable<Workload['push']>,
+): Demand {
+  const measured = {
+    none: CEILINGS.unorderedPush,
+    key: CEILINGS.keyOrderPush,
+    stream: CEILINGS.streamOrderPush,
+  }[ordering];
+  const concurrency = ordering === 'stream' ? 1 : PUSH_CONCURRENCY;
+  const measuredCallMs = (1_000 * MEASURED_TARGET.batchSize * concurrency) / measured;
+  const slowdown = 1 + (handlerMs - MEASURED_TARGET.handlerMs) / measuredCallMs;
+  return {
+    load,
+    ceiling: (measured * batchSize) / MEASURED_TARGET.batchSize / slowdown,
+    unit: `messages a second in calls of ${batchSize}`,
+    remedy: `raise the target's batch_size (--push-batch)${concurrency > 1 ? ', or its concurrency if calls are slow' : ''}`,
+  };
+}
+
+/** The targets of a stream share the CPU time of one runner. */
+function runnerDemands(workload: Workload): readonly Demand[] {
+  const { pushMemoryMb = PUSH_MEMORY_MB } = workload;
+  const targets = copiesOf(workload);
+  const speed = elapsedMs(1, PUSH_MEMORY_MB) / elapsedMs(1, pushMemoryMb);
+  const firstSeconds = 1 / CEILINGS.unorderedPush;
+  const furtherSeconds = (1 / CEILINGS.threeTargets - firstSeconds) / 2;
+  const hasWholeCore = elapsedMs(1, pushMemoryMb) === 1;
+  const remedy = hasWholeCore
+    ? PARTITIONS
+    : `raise push_memory_mb (--push-memory) up to 1769, or ${PARTITIONS}`;
+  const runner = `a second for a push runner of ${pushMemoryMb} MB`;
+  return [
+    {
+      load: publishRate(workload),
+      ceiling: Math.round(speed / (firstSeconds + (targets - 1) * furtherSeconds)),
+      unit: `publishes ${runner}`,
+      remedy,
+    },
+    {
+      load: messageRate(workload),
+      ceiling: CEILINGS.targetMessages,
+      unit: 'messages a second for one target',
+      remedy: PARTITIONS,
+    },
+    {
+      load: targets * messageRate(workload),
+      ceiling: speed * CEILINGS.batchedPush,
+      unit: `deliveries ${runner}`,
+      remedy,
+    },
+    {
+      load: targets * mibRate(workload),
+      ceiling: speed * CEILINGS.pushedMib,
+      unit: `MiB ${runner}`,
+      remedy,
+    },
+  ];
+}
+
+function stageDemands(workload: Workload): readonly Demand[] {
+  const { streams, queue = false, push, readers } = workload;
+  const publishes = streams * publishRate(workload);
+  const activeEachMinute = Math.min(streams, 60 * publishes);
+  const isPushed = push !== undefined && readers > 0;
+  const isBusy = publishRate(workload) >= BUSY_STREAM_RATE;
+  return [
+    {
+      load: publishes,
+      ceiling: isExpress(workload) ? CEILINGS.expressPublishes : CEILINGS.stagePublishes,
+      unit: 'publishes a second to the stage',
+      remedy: `${BATCHES}, or ${STAGES}`,
+    },
+    {
+      load: streams * mibRate(workload),
+      ceiling: CEILINGS.stageMib,
+      unit: 'MiB a second to the stage',
+      remedy: STAGES,
+    },
+    {
+      applies: isExpress(workload),
+      load: activeEachMinute,
+      ceiling: CEILINGS.expressStreams,
+      unit: 'streams with an express publish each minute',
+      remedy: 'use standard storage',
+    },
+    {
+      applies: queue,
+      load: activeEachMinute,
+      ceiling: CEILINGS.queues,
+      unit: 'queues in use',
+      remedy: STAGES,
+    },
+    {
+      applies: isPushed && isBusy,
+      load: streams,
+      ceiling: CEILINGS.busyPushedStreams,
+      unit: 'busy streams with push targets',
+      remedy: 'raise push_invocations',
+    },
+    {
+      applies: isPushed && !isBusy,
+      load: publishes,
+      ceiling: CEILINGS.quietPushedPublishes,
+      unit: 'publishes a second to quiet streams with push targets',
+      remedy: `raise push_invocations, or ${BATCHES}`,
+    },
+  ];
+}

@@ -1,0 +1,101 @@
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { CEILINGS, ceilingWarnings } from '../../../lib/programs/cost/ceilings.ts';
+import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+
+const PAGE = readFileSync('docs/capacity.md', 'utf8');
+const PUSH = { push: true, readers: '1' };
+const LARGE_CALLS = { ...PUSH, 'push-batch': '100' };
+const KEYS = { 'idempotency-keys': true };
+const perSecond = (rate: number) => ({ 'messages-per-second': `${rate}` });
+const mebibytes = (mib: number) => ({ ...perSecond(mib), size: '1MiB' });
+const streamsOf = (rate: number) => (count: number) => ({
+  ...perSecond(rate * count),
+  streams: `${count}`,
+});
+
+/** How the ceiling's row begins, a workload that only it limits, a word of the remedy, and the flags for a load. */
+const ROWS = {
+  streamPublishes: ['Publishes |', {}, '--batch'],
+  checkedPublishes: ['Publishes with an idempotency key', KEYS, '--streams'],
+  namedPublishes: ['Publishes by more than 12', { publishers: '13' }, '--batch'],
+  checkedMessages: ['Messages in batches, each', { ...KEYS, batch: '100' }, 'one idempotency key'],
+  streamMib: ['MiB to pack', {}, '--streams', mebibytes],
+  unorderedPush: ['Push, unordered', { ...PUSH, batch: '10' }, 'batch_size'],
+  keyOrderPush: ['Push in key order', { ...PUSH, ordering: 'key' }, 'batch_size'],
+  streamOrderPush: ['Push in stream order', { ...PUSH, ordering: 'stream' }, 'batch_size'],
+  threeTargets: ['Each of three targets', { ...PUSH, readers: '3' }, 'push_memory_mb'],
+  batchedPush: ['Push of batches', { ...LARGE_CALLS, batch: '100' }, 'push_memory_mb'],
+  targetMessages: [
+    'The same with',
+    { ...LARGE_CALLS, batch: '100', 'push-memory': '1769' },
+    '--streams',
+  ],
+  pushedMib: ['Push of large events', PUSH, 'push_memory_mb', mebibytes],
+  followedMessages: ['`follow()` of batches', { readers: '1', batch: '100' }, '--streams'],
+  followedMib: ['`follow()` of large events', { readers: '1' }, '--streams', mebibytes],
+  workerMessages: ['One `work()` |', { queue: true, readers: '1', batch: '10' }, '--readers'],
+  stagePublishes: ['Publishes to pack', { streams: '32' }, '--batch'],
+  stageMib: ['MiB to pack and collect', { streams: '32' }, 'stages', mebibytes],
+  expressPublishes: ['Express publishes', { streams: '32', express: true }, '--batch'],
+  expressStreams: ['Streams with an express', { express: true }, 'standard', streamsOf(0.125)],
+  queues: ['Queues in use', { queue: true }, 'stages', streamsOf(0.125)],
+  busyPushedStreams: ['Pushed streams', PUSH, 'push_invocations', streamsOf(10)],
+  quietPushedPublishes: ['Publishes to quiet', { ...PUSH, streams: '3000' }, '--batch'],
+};
+
+function warningsOf(flags: object): readonly string[] {
+  return ceilingWarnings(
+    parseWorkload({ size: '256', batch: '1', readers: '0', ...flags }).workload,
+  );
+}
+
+test.each(Object.keys(CEILINGS))(
+  '%s warns just above the figure in the manual, with a remedy',
+  (name) => {
+    const [start, flags, remedy, flagsAt = perSecond] = ROWS[name];
+    const row = PAGE.split('\n').find((line) => line.startsWith(`| ${start}`));
+    const ceiling = Number.parseInt(row.split('|')[2].replaceAll(',', ''), 10);
+
+    expect(warningsOf({ ...flags, ...flagsAt(ceiling) })).toEqual([]);
+    expect(warningsOf({ ...flags, ...flagsAt(ceiling + 1) })).toEqual([
+      expect.stringContaining(remedy),
+    ]);
+  },
+);
+
+test.each([
+  [KEYS, { streams: '3' }],
+  [{ ...PUSH, readers: '3' }, { 'push-memory': '1024' }],
+  [{ ...PUSH, ordering: 'key' }, { 'push-batch': '100' }],
+  [{ ...PUSH, ordering: 'stream' }, { 'push-batch': '500' }],
+  [{ ...PUSH, handler: '1s' }, { 'push-batch': '100' }],
+])('the warning for %j ends with the remedy %j', (flags, remedy) => {
+  expect(warningsOf({ ...perSecond(700), ...flags })).toHaveLength(1);
+  expect(warningsOf({ ...perSecond(700), ...flags, ...remedy })).toEqual([]);
+});
+
+test('a runner with a whole core is not told to get more memory', () => {
+  const [warning] = warningsOf({ ...PUSH, ...mebibytes(20), 'push-memory': '4096' });
+
+  expect(warning).toContain('ceiling of 6.9; use more partitions');
+});
+
+test.each([
+  [{ ordering: 'key' }, '--ordering needs --push'],
+  [{ push: true, ordering: 'keys' }, '--ordering must be none, key or stream, not "keys"'],
+])('%j is refused', (flags, reason) => {
+  expect(parseWorkload(flags)).toEqual({ kind: 'reject', reason });
+});
+
+test('a warning changes neither the exit code nor the fields of the JSON', () => {
+  const command = ['lib/programs/cost/cost.ts', '--batch', '1', '--messages-per-second', '900'];
+  const text = spawnSync(process.execPath, command, { encoding: 'utf8' });
+  const json = spawnSync(process.execPath, [...command, '--json'], { encoding: 'utf8' });
+  const warning = expect.stringContaining('900 publishes a second to one stream exceed');
+
+  expect(text).toMatchObject({ status: 0, stdout: warning, stderr: '' });
+  expect(json).toMatchObject({ status: 0, stderr: warning });
+  expect(Object.keys(JSON.parse(json.stdout))).toEqual(['workload', 'varve', 'peers']);
+});
