@@ -12,6 +12,8 @@ import { seededRandom } from '../../support/seeded-random.ts';
 import { declare, handleWith, percentiles, setFunction } from './push-rows.ts';
 import { createStage, type Stage } from './stage.ts';
 
+const TENTH = { measure: measureStreams, pushInvocations: 10, seconds: 20 };
+
 const ROWS = {
   '20 messages that always fail, in 20 queues': { measure: measureFailing, queues: 20 },
   '20 messages that always fail, in one queue': { measure: measureFailing, queues: 1 },
@@ -27,6 +29,15 @@ const ROWS = {
     perSecond: 1_500,
     seconds: 60,
   },
+  'a tenth of a stage, quiet streams': { ...TENTH, streams: 300, perSecond: 50 },
+  'a tenth of a stage, too many wake-ups': { ...TENTH, streams: 300, perSecond: 150 },
+  'a tenth of a stage, with three times the invocations': {
+    ...TENTH,
+    streams: 300,
+    perSecond: 150,
+    pushInvocations: 30,
+  },
+  'a tenth of a stage, busy streams': { ...TENTH, streams: 30, perSecond: 300 },
 };
 
 export const ACCOUNT_ROWS = Object.fromEntries(

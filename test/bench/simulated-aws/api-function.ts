@@ -112,10 +112,11 @@ export function createApiFunction(fleet, options = {}) {
 export async function runTicking<Value>(
   { clock, run },
   work: () => Promise<Value>,
+  tickMs = 1,
 ): Promise<Value> {
   let cancel = () => {};
   const tick = () => {
-    cancel = clock.alarm(1, tick);
+    cancel = clock.alarm(tickMs, tick);
   };
   tick();
   try {

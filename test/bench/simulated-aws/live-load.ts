@@ -3,20 +3,13 @@ import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
-import { decodeRecord } from '../../../lib/wire/record.ts';
-import { VarintReader } from '../../../lib/wire/varint.ts';
 import { percentiles } from '../load.ts';
-import { INVOKE_MS, runTicking } from './api-function.ts';
+import { runTicking } from './api-function.ts';
 import { sendAtRandom } from './arrivals.ts';
-import { createLiveStage } from './live-stage.ts';
+import { createLiveStage, withServers } from './live-stage.ts';
+import { eventRecord, handlePushes, idOf, KEYS } from './numbered-events.ts';
 
 const NAME = 'events';
-const EVENT_BYTES = 256;
-/** The rest of an event compresses. */
-const NOISE_BYTES = 76;
-const KEYS = 10_000;
-/** Of a pushed call, whatever its size. A worker's handler takes no time. */
-const HANDLER_MS = 100;
 const DRAIN_MS_MAX = 600_000;
 /** Lag and rates exclude the events of this time. */
 const WARM_UP_MS = 5_000;
@@ -36,7 +29,15 @@ export interface LiveLoad {
   readonly seconds: number;
   readonly consumers: Readonly<Record<string, Consumer>>;
   readonly batch?: number;
+  /** Of an event. */
+  readonly bytes?: number;
+  /** Two servers take the publishes, instead of the API function. */
+  readonly hasServers?: boolean;
+  /** One for each publish, unless `idempotencyKeys` says more. */
   readonly hasIdempotencyKeys?: boolean;
+  readonly idempotencyKeys?: number;
+  /** The price also covers this time after the load, for the last flushes and drafts. */
+  readonly settlingMs?: number;
   readonly isQueue?: boolean;
   readonly partitions?: number;
   /** Events that are stored before the consumers start. The table then gets `readUnits`. */
@@ -47,7 +48,8 @@ export interface LiveLoad {
 }
 
 export function measureLive(load: LiveLoad): Promise<Record<string, number>> {
-  const stage = createLiveStage(load.seed, load.stage);
+  const functions = createLiveStage(load.seed, load.stage);
+  const stage = load.hasServers ? withServers(functions) : functions;
   return runTicking(stage, () => new LiveRun(stage, load).measure());
 }
 
@@ -63,7 +65,7 @@ class LiveRun {
   constructor(stage, load: LiveLoad) {
     this.#stage = stage;
     this.#load = load;
-    stage.push.call = (call) => this.#answer(call);
+    handlePushes(stage, ({ body, offset }, group) => this.#handle(group, body, offset));
   }
 
   async measure() {
@@ -81,6 +83,7 @@ class LiveRun {
     const results = await sendAtRandom(stage, this.#load, publish);
     const stored = this.#events.filter(({ isStored }) => isStored);
     await this.#drain(stored);
+    await stage.sleep(this.#load.settlingMs ?? 0);
     const acks = results.filter((ms) => ms !== undefined);
     const { p50Ms, p99Ms } = percentiles(acks);
     const period = { fromMs: startMs + WARM_UP_MS, endMs: startMs + 1_000 * seconds };
@@ -148,20 +151,9 @@ class LiveRun {
         .catch(fail);
   }
 
-  async #answer({ chunks, group = 'push', ordering }) {
-    await this.#stage.sleep(INVOKE_MS);
-    for (const { base, count, records } of chunks) {
-      const reader = new VarintReader(records);
-      for (let at = 0; at < count; at++) this.#handle(group, decodeRecord(reader).body, base + at);
-    }
-    await this.#stage.sleep(HANDLER_MS);
-    return { kind: 'done', failures: [], ...(ordering === 'stream' && { keepsOrder: true }) };
-  }
-
   #handle(name: string, body: Uint8Array, offset: number) {
     const { order, handledMs, lastOffsets } = this.#seen.get(name);
-    const { id, stream, key } =
-      this.#events[new DataView(body.buffer, body.byteOffset).getUint32(0)];
+    const { id, stream, key } = this.#events[idOf(body)];
     const sequence = order === 'key' ? `${stream} ${key}` : stream;
     // On a throttled table, a lease can expire.
     const isRepeated = handledMs.has(id) && !this.#load.readUnits;
@@ -172,7 +164,7 @@ class LiveRun {
   }
 
   async #publish(random: () => number, hasIdempotencyKeys = false) {
-    const { batch = 1, partitions, isQueue } = this.#load;
+    const { batch = 1, idempotencyKeys = 1, partitions, isQueue } = this.#load;
     const below = (end: number) => Math.floor(random() * end);
     const stream = partitions ? `${NAME}-${below(partitions)}` : NAME;
     const sentMs = this.#stage.clock.elapsedMs();
@@ -185,12 +177,11 @@ class LiveRun {
       isStored: false,
     }));
     this.#events.push(...events);
-    const records = events.map(({ id, key }) => {
-      const body = Buffer.alloc(EVENT_BYTES);
-      for (let at = 0; at < NOISE_BYTES; at += 4) body.writeUInt32BE(at ? below(2 ** 32) : id, at);
-      return { body, contentType: 'application/octet-stream', key: Buffer.from(`key-${key}`) };
-    });
-    const idempotency = { kind: 'messages', keys: [{ index: 0, key: `event-${first}` }] };
+    const records = events.map((event) => eventRecord(event, random, this.#load.bytes));
+    const keys = events
+      .slice(0, idempotencyKeys)
+      .map(({ id }, index) => ({ index, key: `event-${id}` }));
+    const idempotency = { kind: 'messages', keys };
     const request = {
       batch: encodeBatch(records, true),
       ...(hasIdempotencyKeys && { idempotency }),

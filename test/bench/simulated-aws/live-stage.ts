@@ -4,6 +4,9 @@
  */
 import { CPU_MS } from '../../../lib/programs/cost/function-cpu.ts';
 import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
+import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
+import { HOURS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
+import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 import { connectClient, invokeApp, startApp, withTransfers } from './api-function.ts';
 import { withCpuTime } from './instance-cpu.ts';
 import { createStage } from './stage.ts';
@@ -48,4 +51,34 @@ export function createLiveStage(seed: number, options = {}) {
     );
   }
   return { ...stage, dollars, client: () => connectClient(stage, invoke, { onWarning() {} }) };
+}
+
+/** What `varve cost` with these flags charges for the items that a stage's `dollars` counts. */
+export function estimatedDollarsPerHour(flags: object): number {
+  const texts = Object.entries(flags).map(([name, value]) => [name, value === true || `${value}`]);
+  const { lines } = varveBill(parseWorkload(Object.fromEntries(texts)).workload);
+  const counted = lines.filter(({ label }) => !/months|CloudWatch/.test(label));
+  return counted.reduce((sum, { usd }) => sum + usd, 0) / HOURS_PER_MONTH;
+}
+
+/** Each has half a core and the default linger. The CPU time of a request is assumed, at four times that on a folder. */
+const SERVER = { count: 2, memoryMb: 885, lingerMs: 20, requestCpuMs: 0.22 };
+
+/** Sends requests to servers in turn. The functions still do the scheduled work, and `dollars` excludes the machines. */
+export function withServers(stage) {
+  const { clock } = stage;
+  const servers = Array.from({ length: SERVER.count }, () => {
+    const stores = stage.connect(SERVER.memoryMb);
+    const defer = (run) => clock.alarm(SERVER.lingerMs, run);
+    return { ...stage.open({ ...stores, memoryMb: undefined, defer }), compute: stores.compute };
+  });
+  let requests = 0;
+  async function request(serve): Promise<number> {
+    const { components, compute } = servers[requests++ % SERVER.count];
+    const beganMs = clock.elapsedMs();
+    await compute(SERVER.requestCpuMs);
+    await serve(components);
+    return clock.elapsedMs() - beganMs;
+  }
+  return { ...stage, request };
 }

@@ -9,6 +9,7 @@ import type { Result } from '../results.ts';
 import { PROJECTION_ROWS } from '../rows/projections.ts';
 import { ACCOUNT_ROWS } from './account-rows.ts';
 import { measureBare } from './bare-rows.ts';
+import { CAPACITY_ROWS } from './capacity-rows.ts';
 import { DEDUPLICATED_ROWS } from './deduplicated-rows.ts';
 import { EVENT_ROWS } from './event-rows.ts';
 import { EXPIRY_ROWS } from './expiry-rows.ts';
@@ -123,6 +124,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...LONG_SCHEDULE_ROWS,
       ...NAMED_SCHEDULE_ROWS,
       ...ACCOUNT_ROWS,
+      ...CAPACITY_ROWS,
       ...PUSHED_SINGLE_ROWS,
       ...EVENT_ROWS,
       ...EXPIRY_ROWS,
