@@ -40,6 +40,7 @@ export class SteadyStream {
       key: Math.floor(random() * KEYS),
       dueMs,
       lagMs: undefined,
+      offset: undefined,
     }));
     this.#events.push(...events);
     const records = events.map((event) => eventRecord(event, random));
@@ -63,6 +64,7 @@ export class SteadyStream {
     assert(event.lagMs === undefined, `${this.name} repeated an event`);
     assert(offset > (this.#lastOffsets.get(event.key) ?? -1), `${this.name} reordered a key`);
     this.#lastOffsets.set(event.key, offset);
+    event.offset = offset;
     event.lagMs = this.#stage.clock.elapsedMs() - event.dueMs;
     assert(event.lagMs >= 0, `${this.name} delivered an event early`);
   }
@@ -92,12 +94,11 @@ export class SteadyStream {
     assert.equal(missing.length, 0, `${this.name} did not deliver ${missing.length} events`);
   }
 
-  /** Call after the last publish. */
+  /** Call after the last delivery. */
   async checkRetained() {
     const found = await this.#read({});
     assert(!found.has(0), `${this.name} has expired nothing`);
-    if (this.#maxLength) assert(found.size >= this.#maxLength, `${this.name} kept too little`);
-    else this.#checkFound([...this.#events.keys()], found);
+    this.#checkFound([...this.#events.keys()], found);
   }
 
   /** Of the events that were due in the period. */
@@ -117,7 +118,9 @@ export class SteadyStream {
 
   #checkFound(ids: readonly number[], found: Set<number>) {
     const expiredMs = this.#stage.clock.elapsedMs() - RETENTION_MS;
-    const lost = ids.filter((id) => this.#events[id].dueMs > expiredMs && !found.has(id));
+    const mustRemain = ({ dueMs, offset }) =>
+      this.#maxLength ? offset >= this.published - this.#maxLength : dueMs > expiredMs;
+    const lost = ids.filter((id) => mustRemain(this.#events[id]) && !found.has(id));
     assert.equal(lost.length, 0, `${this.name} lost ${lost.length} events`);
   }
 }
