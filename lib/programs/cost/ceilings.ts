@@ -4,7 +4,7 @@ import { publishWriteUnits } from './operation-units.ts';
 import { PUSH_CONCURRENCY, PUSH_MEMORY_MB } from './push-usage.ts';
 import { isExpress, isPacked } from './varve-bill.ts';
 import { copiesOf, publishRate } from './volume.ts';
-import type { Workload } from './workload.ts';
+import { PUSH_BATCH_MAX, type Workload } from './workload.ts';
 
 /** Rates are per second. A test compares each figure with its row in docs/capacity.md. */
 export const CEILINGS = {
@@ -26,6 +26,7 @@ export const CEILINGS = {
   followedMessages: 10_000,
   followedMib: 3,
   workerMessages: 750,
+  queueMessages: 3_000,
   stagePublishes: 10_000,
   stageMib: 500,
   expressPublishes: 8_000,
@@ -39,6 +40,8 @@ export const CEILINGS = {
 const MEASURED_TARGET = { batchSize: 10, handlerMs: 100 };
 /** At this many publishes a second, a stream's runner hardly sleeps. */
 const BUSY_STREAM_RATE = 10;
+/** The built function takes more CPU time than the model's, so it needs this memory above this many deliveries. */
+const BUILT_RUNNER = { deliveries: 300, memoryMb: 1_024 };
 const MIB = 1024 * 1024;
 const PARTITIONS = 'use more partitions of a super stream, or more queues (--streams)';
 const BATCHES = 'publish in larger batches (--batch)';
@@ -52,6 +55,21 @@ interface Demand {
   readonly remedy: string;
   /** True by default. */
   readonly applies?: boolean;
+}
+
+/** The exceeded ceilings, and what their figures and remedies leave out. */
+export function capacityWarnings(workload: Workload): readonly string[] {
+  const { push, pushMemoryMb = PUSH_MEMORY_MB } = workload;
+  const warnings = [...ceilingWarnings(workload)];
+  const deliveries = copiesOf(workload) * messageRate(workload);
+  if (push && deliveries > BUILT_RUNNER.deliveries && pushMemoryMb < BUILT_RUNNER.memoryMb) {
+    warnings.push(
+      `The push function needs more CPU time than its modelled ceilings assume; for ${show(deliveries)} deliveries a second from one stream, set push_memory_mb (--push-memory) to ${BUILT_RUNNER.memoryMb} or more.`,
+    );
+  }
+  if (push?.ordering === 'stream' && warnings.some((text) => text.includes(PARTITIONS)))
+    warnings.push('There is no order across partitions: stream order holds only within each.');
+  return warnings;
 }
 
 export function ceilingWarnings(workload: Workload): readonly string[] {
@@ -121,6 +139,12 @@ function consumerDemands(workload: Workload): readonly Demand[] {
         unit,
         remedy: 'run more workers (--readers)',
       },
+      {
+        load,
+        ceiling: CEILINGS.queueMessages,
+        unit: 'messages a second for the workers of one queue',
+        remedy: 'no more was tried with work(), so use more queues (--streams)',
+      },
     ];
   }
   return [
@@ -152,11 +176,13 @@ function callDemand(
   const concurrency = ordering === 'stream' ? 1 : PUSH_CONCURRENCY;
   const measuredCallMs = (1_000 * MEASURED_TARGET.batchSize * concurrency) / measured;
   const slowdown = 1 + (handlerMs - MEASURED_TARGET.handlerMs) / measuredCallMs;
+  const remedy =
+    batchSize < PUSH_BATCH_MAX ? "raise the target's batch_size (--push-batch)" : PARTITIONS;
   return {
     load,
     ceiling: (measured * batchSize) / MEASURED_TARGET.batchSize / slowdown,
     unit: `messages a second in calls of ${batchSize}`,
-    remedy: `raise the target's batch_size (--push-batch)${concurrency > 1 ? ', or its concurrency if calls are slow' : ''}`,
+    remedy: concurrency > 1 ? `${remedy}, or raise concurrency if calls are slow` : remedy,
   };
 }
 
@@ -241,7 +267,8 @@ function stageDemands(workload: Workload): readonly Demand[] {
       remedy: 'raise push_invocations',
     },
     {
-      applies: isPushed && !isBusy,
+      // A runner wakes less than once a second, so fewer streams cannot reach this ceiling.
+      applies: isPushed && !isBusy && streams > CEILINGS.busyPushedStreams,
       load: publishes,
       ceiling: CEILINGS.quietPushedPublishes,
       unit: 'publishes a second to quiet streams with push targets',

@@ -1,7 +1,7 @@
 /** The text that `npm run cost` prints. */
 import { formatDuration } from '../../core/log/duration.ts';
 import type { Bill } from './bill.ts';
-import { ceilingWarnings } from './ceilings.ts';
+import { capacityWarnings } from './ceilings.ts';
 import { formatQuantity, formatUsd } from './format-number.ts';
 import { peerBills } from './peer-bills.ts';
 import { shortcomings } from './shortcomings.ts';
@@ -37,7 +37,7 @@ export function costReport(workload: Workload): string {
 
 /** Empty if the workload is within every ceiling. */
 export function warningReport(workload: Workload): string {
-  const warnings = ceilingWarnings(workload).map((text) => wrapped(text));
+  const warnings = capacityWarnings(workload).map((text) => wrapped(text));
   if (warnings.length === 0) return '';
   return [
     '',

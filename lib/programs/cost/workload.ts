@@ -99,7 +99,7 @@ const UNIT_BYTES: { readonly [unit: string]: number } = {
 };
 /** Larger values are assumed to be typos. */
 const COUNT_MAX = 1e9;
-const PUSH_BATCH_MAX = 1_000;
+export const PUSH_BATCH_MAX = 1_000;
 const MEMORY_MB = { min: 128, max: 10_240 };
 /** A reader that needs lower latency would use an event stream. */
 const READ_EVERY_MS_MIN = 10;

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { CEILINGS, ceilingWarnings } from '../../../lib/programs/cost/ceilings.ts';
+import { warningReport } from '../../../lib/programs/cost/report.ts';
 import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 
 const PAGE = readFileSync('docs/capacity.md', 'utf8');
@@ -36,6 +37,7 @@ const ROWS = {
   followedMessages: ['`follow()` of batches', { readers: '1', batch: '100' }, '--streams'],
   followedMib: ['`follow()` of large events', { readers: '1' }, '--streams', mebibytes],
   workerMessages: ['One `work()` |', { queue: true, readers: '1', batch: '10' }, '--readers'],
+  queueMessages: ['Several `work()`', { queue: true, readers: '100', batch: '100' }, '--streams'],
   stagePublishes: ['Publishes to pack', { streams: '32' }, '--batch'],
   stageMib: ['MiB to pack and collect', { streams: '32' }, 'stages', mebibytes],
   expressPublishes: ['Express publishes', { streams: '32', express: true }, '--batch'],
@@ -45,10 +47,16 @@ const ROWS = {
   quietPushedPublishes: ['Publishes to quiet', { ...PUSH, streams: '3000' }, '--batch'],
 };
 
+function workloadOf(flags: object) {
+  return parseWorkload({ size: '256', batch: '1', readers: '0', ...flags }).workload;
+}
+
 function warningsOf(flags: object): readonly string[] {
-  return ceilingWarnings(
-    parseWorkload({ size: '256', batch: '1', readers: '0', ...flags }).workload,
-  );
+  return ceilingWarnings(workloadOf(flags));
+}
+
+function reportFor(flags: object): string {
+  return warningReport(workloadOf(flags)).replaceAll(/\s+/g, ' ');
 }
 
 test.each(Object.keys(CEILINGS))(
@@ -67,6 +75,10 @@ test.each(Object.keys(CEILINGS))(
 
 test.each([
   [KEYS, { streams: '3' }],
+  [{ deduplication: '100' }, { streams: '3' }],
+  [{ ...perSecond(1_000), queue: true, readers: '1', batch: '10' }, { readers: '2' }],
+  [{ ...LARGE_CALLS, batch: '100', readers: '4' }, { 'push-memory': '1024' }],
+  [{ ...PUSH, ...mebibytes(1), readers: '3' }, { 'push-memory': '1024' }],
   [{ ...PUSH, readers: '3' }, { 'push-memory': '1024' }],
   [{ ...PUSH, ordering: 'key' }, { 'push-batch': '100' }],
   [{ ...PUSH, ordering: 'stream' }, { 'push-batch': '500' }],
@@ -98,4 +110,37 @@ test('a warning changes neither the exit code nor the fields of the JSON', () =>
   expect(text).toMatchObject({ status: 0, stdout: warning, stderr: '' });
   expect(json).toMatchObject({ status: 0, stderr: warning });
   expect(Object.keys(JSON.parse(json.stdout))).toEqual(['workload', 'varve', 'peers']);
+});
+
+test('streams that are within the ceiling when busy are not beyond it with fewer publishes', () => {
+  expect(warningsOf({ ...PUSH, ...streamsOf(9)(CEILINGS.busyPushedStreams) })).toEqual([]);
+});
+
+test('more workers do not raise the ceiling of a queue without limit', () => {
+  const flags = { ...perSecond(70_000), queue: true, readers: '100', batch: '100' };
+
+  expect(warningsOf(flags)).toEqual([expect.stringContaining('more queues')]);
+});
+
+test('a target with the largest batch_size is not told to raise it', () => {
+  const flags = { ...PUSH, ...perSecond(500), 'push-batch': '1000', handler: '1m' };
+
+  expect(warningsOf(flags)).toEqual([expect.stringContaining('; use more partitions')]);
+});
+
+test('partitions are not advised for stream order without saying that they end it', () => {
+  const reportOf = (ordering: string) =>
+    reportFor({ ...PUSH, ...KEYS, ...perSecond(500), ordering });
+
+  expect(reportOf('stream')).toContain('no order across partitions');
+  expect(reportOf('key')).not.toContain('no order across partitions');
+});
+
+test('more push memory is advised from the rate that the manual gives for the built function', () => {
+  const rate = Number(/together get more than (\d+) events/.exec(PAGE)[1]) / 2;
+  const flags = { ...PUSH, readers: '2', ...perSecond(rate + 1) };
+
+  expect(reportFor(flags)).toContain('set push_memory_mb (--push-memory) to 1024');
+  expect(reportFor({ ...flags, ...perSecond(rate) })).toBe('');
+  expect(reportFor({ ...flags, 'push-memory': '1024' })).toBe('');
 });
