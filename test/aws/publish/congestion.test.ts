@@ -16,8 +16,13 @@ const intercepted = (store, interceptor, options = {}) =>
 async function openBusy() {
   const store = openMemoryAws();
   await createStream(store);
-  const seen = { throttles: 0, write: NEVER, read: NEVER, commits: [] };
+  const seen = { throttles: 0, readsLeft: 1_000, write: NEVER, read: NEVER, commits: [] };
   async function throttle({ method, args: [request] }, call) {
+    if (method === 'get' && seen.readsLeft-- <= 0) {
+      seen.read = store.clock.elapsedMs();
+      seen.write = seen.read;
+      throw unavailableError('throttled');
+    }
     if (method !== 'update' || !request.update.includes('list_append')) return await call();
     seen.commits.push(request.isPerishable === true);
     if (seen.throttles-- <= 0) return await call();
@@ -86,4 +91,16 @@ test('a commit that stays throttled fails without effect, after at least five se
   });
   expect(seen.write - startMs).toBeGreaterThanOrEqual(5_000);
   expect(await store.log.tail(STREAM)).toMatchObject({ next: 416 });
+});
+
+test.for([
+  ['its upload', { readsLeft: 0 }, [false]],
+  ['a pause', { readsLeft: 1, throttles: 1 }, [true, false]],
+])('a commit goes on if the table refuses its read after %s', async ([, faults, commits]) => {
+  const { store, writer, seen } = await openBusy();
+  Object.assign(seen, faults);
+
+  await Promise.all([send(writer), store.clock.run(900)]);
+  expect(seen.commits).toEqual(commits);
+  expect(await store.log.tail(STREAM)).toMatchObject({ next: 17 });
 });
