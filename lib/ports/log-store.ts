@@ -56,6 +56,8 @@ export interface ChunkRange {
   readonly isOneRound?: boolean;
   /** Nothing waits for the result, so the store lets other work go first. */
   readonly isBackground?: boolean;
+  /** Once it aborts, the store may reject instead of reading the remaining chunks. */
+  readonly signal?: AbortSignal;
   /** The logical bytes that a scan still expects to search, for reading ahead. Absent if its page is small. */
   readonly expectedBytes?: number | undefined;
 }

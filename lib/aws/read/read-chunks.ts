@@ -189,10 +189,11 @@ async function addObjects(
   page: ChunkPage<BlockFilter>,
   refs: readonly PlacedRef[],
 ): Promise<Missing | undefined> {
-  const { streamId, isBackground } = page.range;
+  const { streamId, isBackground, signal } = page.range;
   const tag = page.filter?.key && tagOfKey(page.filter.key);
   const wanted = refs.filter(({ keyTag = tag }) => tag === undefined || keyTag === tag);
   for await (const [ref, chunks] of context.chunks.loadAll(streamId, wanted, { isBackground })) {
+    signal?.throwIfAborted();
     if (chunks === undefined) {
       // It is reported as the start of the next page.
       page.skipTo(ref.base);

@@ -338,3 +338,16 @@ test('a read in the background has few requests open for chunks whose bundles ar
   expect(await log.readChunks({ ...chunkRange, isBackground: true })).toHaveLength(64);
   expect(gets.peak).toBe(BACKGROUND_OBJECTS);
 });
+
+test('an aborted read does not request the rest of its chunks', async () => {
+  const store = await openBusy(64);
+  const gets = watchRequests('get');
+  const { log } = store.another({ objects: gets.wrap });
+  const chunkRange = { streamId: STREAM_ID, from: 0, end: 64, bytesMax: 1 << 20 };
+  const stop = new AbortController();
+
+  const reading = log.readChunks({ ...chunkRange, isBackground: true, signal: stop.signal });
+  stop.abort();
+  await expect(reading).rejects.toThrow('aborted');
+  expect(gets.calls.length).toBeLessThanOrEqual(2 * BACKGROUND_OBJECTS);
+});

@@ -66,3 +66,26 @@ test.each([
     expect(starts.includes(1)).toBe(isRead);
   },
 );
+
+test('a shutdown aborts the reads ahead', async () => {
+  const signals: (AbortSignal | undefined)[] = [];
+  const push = pushing({
+    store: 'aws',
+    wrapLog: (log) => ({
+      ...log,
+      readChunks(range) {
+        if (range.isBackground) signals.push(range.signal);
+        return log.readChunks(range);
+      },
+    }),
+  });
+  push.handler = () => push.after(5_000, DONE);
+  await push.declare(GROUP);
+  await push.publish(GROUP, ...Array(20).fill('a'));
+  await push.request(`PUT ${GROUP}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
+  await push.pass(2_000);
+
+  expect(signals.map((signal) => signal?.aborted)).toEqual([false]);
+  await push.shutDown();
+  expect(signals.map((signal) => signal?.aborted)).toEqual([true]);
+});

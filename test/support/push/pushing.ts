@@ -90,6 +90,7 @@ export function pushing(options: ApiOptions) {
     calls,
     pass,
     shutDown,
+    beginShutdown: () => stop.abort(),
     request,
     texts: () => calls.map(({ texts }) => texts.join(' ')),
     /** A result that arrives after `ms`, or when the call is abandoned. */
