@@ -94,6 +94,7 @@ function notedStack(prepare = (_stack) => {}) {
   const groups = [{ stream: 'orders', name: 'billing', dead_letter_exchange: 'absent' }];
   const varve = VarveStage.attach(stack, { stage: 'shop', definitions: { queues, groups } });
   const billing = addFunction(stack, 'Billing');
+  varve.resources.getResource('MaintainRole');
   varve.push({ queue: 'longest' }, addFunction(stack, 'Longest', 900));
   varve.push({ queue: 'explicit' }, addFunction(stack, 'Explicit', 60), { timeout: '45s' });
   varve.push({ queue: 'imported' }, lambda.Function.fromFunctionName(stack, 'Imported', 'other'));
