@@ -68,7 +68,7 @@ const LOADS: Record<string, Partial<LiveLoad>> = {
     rate: 500,
     seconds: 100,
     hasIdempotencyKeys: true,
-    partitions: 2,
+    partitions: 3,
     consumers: { first: byKey, second: byKey },
     stage: { ...EXPRESS, pushMemoryMb: 1_024 },
   },

@@ -12,6 +12,8 @@ const MINUTES = 210;
 const SPIKE = { minute: 120, factor: 5 };
 /** What is stored rises and falls each hour, so it is compared at the same point of two cycles. */
 const COMPARED_MINUTES = 10;
+/** The first segment is packed by then. All that was written until then expires over two hours before the end. */
+const EARLY_MS = 10 * MINUTE_MS;
 const BATCH = 100;
 const EVENTS_PER_DELAYED = 40;
 const EVENTS_PER_KEY_READ = 1_000;
@@ -35,6 +37,8 @@ class SteadyRun {
   readonly #samples = [];
   /** When each collection of the single events began. */
   readonly #collectionsMs: number[] = [];
+  /** The remaining objects that the stream of single events wrote early. Totals would hide a leak of drafts or pieces. */
+  readonly #earlyObjects = new Set<string>();
   readonly #keyReadsMs: number[] = [];
   readonly #failure = Promise.withResolvers();
   readonly #stop = new AbortController();
@@ -103,6 +107,9 @@ class SteadyRun {
       if (bytes) names.add(name);
       else names.delete(name);
       this.#stored.objects = names.size;
+      if (!bytes) this.#earlyObjects.delete(name);
+      else if (name.includes(streamId) && clock.elapsedMs() < EARLY_MS)
+        this.#earlyObjects.add(name);
       if (bytes || !name.includes(`${streamId}/c/`)) return;
       const sinceMs = clock.elapsedMs() - (this.#collectionsMs.at(-1) ?? 0);
       if (sinceMs > 50 * MINUTE_MS) this.#collectionsMs.push(clock.elapsedMs());
@@ -180,6 +187,7 @@ class SteadyRun {
       items: mean('items', MINUTES),
       'objects, earlier': mean('objects', MINUTES - 60),
       objects: mean('objects', MINUTES),
+      'expired objects left': this.#earlyObjects.size,
       'dollars/hour': last.dollars - earlier.dollars,
       'dollars/hour, estimated': this.#estimate(),
     };

@@ -19,6 +19,7 @@ export function faultsOf(figures: Record<string, number>): string[] {
     'a function failed': figures.errors === 0,
     'table items grow': growth('items') <= STORED_GROWTH_MAX,
     'objects grow': growth('objects') <= STORED_GROWTH_MAX,
+    'expired objects remain': figures['expired objects left'] === 0,
     'lag grows': ['events', 'batches', 'delayed'].every(
       (name) => growth(`${name} p99 ms`) <= LAG_GROWTH_MAX,
     ),
