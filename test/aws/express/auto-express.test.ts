@@ -52,6 +52,18 @@ test.each([
   expect(await publish(66, options)).toBe(0);
 });
 
+test('T19: an instance uses the table although others have published much since it read the tail', async () => {
+  await publish(48);
+  const { log } = store.another();
+  await log.tail('q');
+  const stored = await publish(140, { gapMs: 1 });
+
+  await log.commit([
+    { stream: 'q', batch: batchOf('m'), ifStreamId: streamId, timeMs: store.clock.nowMs() },
+  ]);
+  expect(items()).toBe(stored + 1);
+});
+
 test('T19: a busy stream stays on S3 by default', async () => {
   await open({});
   expect(await publish(60)).toBe(0);
