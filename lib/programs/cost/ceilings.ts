@@ -1,4 +1,4 @@
-/** What a stream, a consumer and a stage sustain, and which of these ceilings a workload exceeds. */
+/** Capacity limits of streams, consumers and stages, and warnings for workloads that exceed them. */
 import { elapsedMs } from './function-cpu.ts';
 import { publishWriteUnits } from './operation-units.ts';
 import { PUSH_CONCURRENCY, PUSH_MEMORY_MB } from './push-usage.ts';
@@ -50,7 +50,7 @@ const STAGES = 'use several stages';
 interface Demand {
   readonly load: number;
   readonly ceiling: number;
-  /** What both numbers count. */
+  /** The unit of `load` and `ceiling`. */
   readonly unit: string;
   readonly remedy: string;
   /** True by default. */
@@ -143,7 +143,7 @@ function consumerDemands(workload: Workload): readonly Demand[] {
         load,
         ceiling: CEILINGS.queueMessages,
         unit: 'messages a second for the workers of one queue',
-        remedy: 'no more was tried with work(), so use more queues (--streams)',
+        remedy: 'higher rates were not measured, so use more queues (--streams)',
       },
     ];
   }
