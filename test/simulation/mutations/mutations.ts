@@ -37,6 +37,7 @@ import { ROUTING_MUTATIONS } from './routing-mutations.ts';
 import { ROW_MUTATIONS } from './row-mutations.ts';
 import { SCHEDULE_MUTATIONS } from './schedule-mutations.ts';
 import { SEGMENT_MUTATIONS } from './segment-mutations.ts';
+import { THROTTLING_MUTATIONS } from './throttling-mutations.ts';
 import { UPGRADE_MUTATIONS } from './upgrade-mutations.ts';
 import { VALUE_MUTATIONS } from './value-mutations.ts';
 import { VISIBILITY_MUTATIONS } from './visibility-mutations.ts';
@@ -49,6 +50,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...PACKING_MUTATIONS,
   ...COLLECTION_MUTATIONS,
   ...DERIVED_MUTATIONS,
+  ...THROTTLING_MUTATIONS,
   ...REPLAY_MUTATIONS,
   ...DRAFT_MUTATIONS,
   ...KEY_INDEX_MUTATIONS,

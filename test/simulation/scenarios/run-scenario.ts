@@ -89,12 +89,13 @@ function weather(percent: number): Faults {
 
 /** Creates most streams up front. The others are created by a publish or a client. */
 async function begin(world: World, options: ClusterOptions, scenario: Scenario): Promise<Stage> {
-  const { settings = someSettings, upgradeMsEnd, autoExpress, hasDrafts } = scenario;
+  const { settings = someSettings, upgradeMsEnd, autoExpress, hasDrafts, isThrottled } = scenario;
   const stage = new Stage(world, {
     ...options,
     upgradeMsEnd,
     autoExpress,
     hasDrafts,
+    isThrottled,
     streams: namesOf(scenario).map(streamName),
   });
   const { oracle, chance, streams } = stage;

@@ -36,6 +36,8 @@ export interface Scenario<On = Stage> {
   readonly upgradeMsEnd?: number;
   /** Only such a scenario has the layout of drafts. */
   readonly hasDrafts?: boolean;
+  /** Services take every refused write for a throttled one. */
+  readonly isThrottled?: boolean;
   readonly autoExpress?: AutoExpress;
   /** The percentage of seeds in which all processes crash together in the middle of the run. */
   readonly endsEarly?: number;

@@ -56,6 +56,7 @@ import { ROUTING_SCENARIOS } from './routing-scenarios.ts';
 import { named, type Scenario } from './scenario.ts';
 import { SCHEDULE_SCENARIO } from './schedule-scenario.ts';
 import { SEGMENT_SCENARIOS } from './segment-scenarios.ts';
+import { THROTTLING_SCENARIO } from './throttling-scenario.ts';
 import { beginUpgrade } from './upgrade-scenario.ts';
 import { VALUE_SCENARIOS } from './value-scenarios.ts';
 import { VISIBILITY_SCENARIOS } from './visibility-scenarios.ts';
@@ -207,6 +208,7 @@ export const SCENARIOS: readonly Scenario[] = [
   COLLECTION_RACES,
   REPLAY_SCENARIO,
   DERIVED_SCENARIO,
+  THROTTLING_SCENARIO,
   ...DRAFT_SCENARIOS,
   ...KEY_INDEX_SCENARIOS,
   ...EXPIRY_SCENARIOS,

@@ -31,12 +31,18 @@ interface ServiceOptions {
   readonly upgradeMs?: () => number;
   readonly autoExpress?: AutoExpress;
   readonly hasDrafts?: boolean;
+  readonly isThrottled?: boolean;
 }
 
 export function createService(
   process: Process,
   oracle: Oracle,
-  { upgradeMs = () => Number.NEGATIVE_INFINITY, autoExpress, hasDrafts }: ServiceOptions = {},
+  {
+    upgradeMs = () => Number.NEGATIVE_INFINITY,
+    autoExpress,
+    hasDrafts,
+    isThrottled,
+  }: ServiceOptions = {},
 ): Service {
   const { table, objects, clock, random } = process;
   const layout = {
@@ -45,7 +51,9 @@ export function createService(
       (needed < LAYOUT_OF.drafts || hasDrafts === true) &&
       (needed < LAYOUT_OF.idempotency || upgradeMs() < 0 || clock.nowMs() >= upgradeMs()),
   };
-  const parts = { table, objects, clock, random, telemetry, layout, autoExpress };
+  const throttledMs = (only?: 'read') =>
+    isThrottled && only !== 'read' ? clock.elapsedMs() : Number.NEGATIVE_INFINITY;
+  const parts = { table, objects, clock, random, telemetry, layout, autoExpress, throttledMs };
   const store = createAwsStore({ ...parts, meter: createPrometheusMeter() });
   const openRows = new OpenRows(store.groups);
   return {

@@ -11,6 +11,7 @@ export interface StageOptions extends ClusterOptions {
   readonly upgradeMsEnd?: number;
   readonly autoExpress?: AutoExpress;
   readonly hasDrafts?: boolean;
+  readonly isThrottled?: boolean;
 }
 
 export class Stage extends Cluster<Service> {
@@ -27,6 +28,7 @@ export class Stage extends Cluster<Service> {
         upgradeMs: () => upgradeMs,
         autoExpress: options.autoExpress,
         hasDrafts: options.hasDrafts,
+        isThrottled: options.isThrottled,
       }),
     );
     const { upgradeMsEnd } = options;

@@ -1,0 +1,21 @@
+/** Breaks the commits that wait for a throttled table (PROTOCOL R35). */
+import type { Patch } from '../patches.ts';
+import type { Mutation } from './mutation.ts';
+
+function mutation(name: string, what: string, ...patches: readonly Patch[]): Mutation {
+  return { name, what, scenario: 'throttling', seedsMax: 300, patches };
+}
+
+export const THROTTLING_MUTATIONS: readonly Mutation[] = [
+  mutation('timeout-as-throttled', 'takes a lost response for a throttled commit', {
+    file: 'lib/aws/publish/overload.ts',
+    find: "error.sideEffects === 'none' && ",
+    replace: '',
+  }),
+  mutation('congested-as-stored', 'acknowledges a commit that a busy stream throttled', {
+    file: 'lib/aws/publish/commit-stream.ts',
+    find: "if (sent === 'throttled') return sent;",
+    replace: `if (sent === 'throttled' && overload !== 'congestion') return sent;
+      if (sent === 'throttled') return { kind: 'done', outcomes: plan.outcomes };`,
+  }),
+];
