@@ -101,12 +101,20 @@ function mibRate(workload: Workload): number {
 function streamDemands(workload: Workload): readonly Demand[] {
   const isChecked = workload.idempotencyWindowMs !== undefined || workload.cacheSize !== undefined;
   const hasManyPublishers = publishWriteUnits(workload.publishers) > publishWriteUnits(0);
-  const unchecked = hasManyPublishers ? CEILINGS.namedPublishes : CEILINGS.streamPublishes;
+  const unchecked = hasManyPublishers
+    ? {
+        ceiling: CEILINGS.namedPublishes,
+        unit: 'publishes a second to one stream by many named publishers',
+      }
+    : { ceiling: CEILINGS.streamPublishes, unit: 'publishes a second to one stream' };
+  const checked = {
+    ceiling: CEILINGS.checkedPublishes,
+    unit: 'publishes a second to one stream with idempotency keys or deduplication values',
+  };
   return [
     {
       load: publishRate(workload),
-      ceiling: isChecked ? CEILINGS.checkedPublishes : unchecked,
-      unit: 'publishes a second to one stream',
+      ...(isChecked ? checked : unchecked),
       remedy: `${BATCHES}${isChecked ? ' with one idempotency key for each request' : ''}, or ${PARTITIONS}`,
     },
     {

@@ -144,3 +144,10 @@ test('more push memory is advised from the rate that the manual gives for the bu
   expect(reportFor({ ...flags, ...perSecond(rate) })).toBe('');
   expect(reportFor({ ...flags, 'push-memory': '1024' })).toBe('');
 });
+
+test.for([
+  ['with idempotency keys', KEYS],
+  ['by many named publishers', { publishers: '13' }],
+])('a warning says that the ceiling is for publishes %s', ([cause, flags]) => {
+  expect(warningsOf({ ...flags, ...perSecond(500) })).toEqual([expect.stringContaining(cause)]);
+});
