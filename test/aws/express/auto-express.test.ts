@@ -37,6 +37,12 @@ async function publish(count, { gapMs = 100, sizes = [256], ...layers } = {}) {
   return items() - before;
 }
 
+function commitBy({ log }) {
+  return log.commit([
+    { stream: 'q', batch: batchOf('m'), ifStreamId: streamId, timeMs: store.clock.nowMs() },
+  ]);
+}
+
 test('T19: a queue uses the table from its 49th publish in a minute, until it is quiet', async () => {
   expect([await publish(48), await publish(40)]).toEqual([0, 40]);
   expect(await publish(1, { gapMs: 20_000 })).toBe(0);
@@ -54,14 +60,38 @@ test.each([
 
 test('T19: an instance uses the table although others have published much since it read the tail', async () => {
   await publish(48);
-  const { log } = store.another();
-  await log.tail('q');
+  const instance = store.another();
+  await instance.log.tail('q');
   const stored = await publish(140, { gapMs: 1 });
 
-  await log.commit([
-    { stream: 'q', batch: batchOf('m'), ifStreamId: streamId, timeMs: store.clock.nowMs() },
-  ]);
+  await commitBy(instance);
   expect(items()).toBe(stored + 1);
+});
+
+test('T19: a commit counts once if it is both in the index and in a cached tail', async () => {
+  await publish(24);
+  await store.clock.advance(61_000);
+  await publish(39);
+  const instance = store.another();
+  await instance.log.tail('q');
+  // Spills the 15 cached refs.
+  await publish(1);
+
+  await commitBy(instance);
+  expect(items()).toBe(0);
+});
+
+test.for([
+  [9_000, 2],
+  [11_000, 1],
+])('T19: an instance keeps its decision for 10 s: after %i ms', async ([pauseMs, stored]) => {
+  await publish(48);
+  const instance = store.another();
+  await commitBy(instance);
+  await store.clock.advance(pauseMs);
+
+  await commitBy(instance);
+  expect(items()).toBe(stored);
 });
 
 test('T19: a busy stream stays on S3 by default', async () => {
@@ -143,11 +173,7 @@ test('Q5: a busy instance publishes without a read, and still obeys a new limit'
 });
 
 test('T19: a metric counts only the commits that go to the table', async () => {
-  const commit = () =>
-    store.log.commit([
-      { stream: 'q', batch: batchOf('x'), ifStreamId: streamId, timeMs: store.clock.nowMs() },
-    ]);
-  for (let count = 0; count < 50; count++) await commit();
+  for (let count = 0; count < 50; count++) await commitBy(store);
 
   expect(items()).toBe(2);
   expect(store.metrics()).toContain('varve_aws_express_writes_total 2\n');
