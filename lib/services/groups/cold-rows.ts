@@ -32,11 +32,12 @@ import { planDrops, withStoredGap } from '../../core/groups/plan-drops.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import { planMoves, type RowMove } from '../../core/groups/row-moves.ts';
+import type { Offset } from '../../core/log/ids.ts';
 import type { RowQuery } from '../../ports/groups.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { type GroupReference, type LoadedGroup, loadGroup, viewWithoutRows } from './load-group.ts';
-import { allRows, rowPages } from './open-rows.ts';
+import { allRows, ROWS_PER_PAGE, rowPages } from './open-rows.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
 
 /** Bounds the latency of one request. The next request continues the cleanup. */
@@ -44,11 +45,13 @@ const CLEANUP_WRITES_MAX = 10;
 
 /** More than one description can clean up. */
 const ESTIMATED_ROWS_MAX = 1_000;
+/** Well within the time that a function has after its deadline. */
+const COUNTING_MS_MAX = 2_000;
 
 export interface CountOptions {
   /**
-   * Bounds the read of rows that retention has removed, of which a trim can leave millions. The unread ones count as
-   * retained until they are cleaned up.
+   * Bounds the read of rows that retention has removed, of which a trim can leave millions. Unread dead ones
+   * count as retained until they are cleaned up. Parked ones do only if the retained rows are too many to count.
    */
   readonly mayEstimate?: boolean | undefined;
 }
@@ -69,7 +72,11 @@ export async function countColdRows(
     const runs = runsOfRows(head);
     const dropped = countOf(belowOffset(runs, first));
     const oldest = firstOf(fromOffset(runs, first));
-    return { head, dropped, retained: Math.max(totals[kind] - dropped, 0), oldest };
+    const estimate = { retained: Math.max(totals[kind] - dropped, 0), oldest };
+    // Dead messages are no part of a group's depth.
+    const mustCount = kind === 'parked' && isHeadFull(head, options);
+    const counted = mustCount ? await countRetainedParked(components, loaded) : undefined;
+    return { head, dropped, ...(counted ?? estimate) };
   };
   const [parked, dead] = [await count('parked'), await count('dead')];
   await recordDrops(components, loaded, { ...view, obsolete: [...parked.head, ...dead.head] });
@@ -89,16 +96,53 @@ export async function countColdRows(
 async function readHead(
   { groups }: Components,
   { entry, stream: { first } }: LoadedGroup,
-  { kind, mayEstimate }: CountOptions & { readonly kind: ColdClass },
+  { kind, ...options }: CountOptions & { readonly kind: ColdClass },
 ): Promise<readonly DeliveryRow[]> {
   const head: DeliveryRow[] = [];
   for await (const page of rowPages(groups, entry, { kind, from: 0, limit: 1 })) {
     head.push(...page);
     if (page.some((row) => rowOffset(row) >= first)) break;
-    if (mayEstimate && head.length >= ESTIMATED_ROWS_MAX)
+    if (isHeadFull(head, options))
       return [...head, ...(await groups.rows(entry, { kind, from: first, limit: 1 }))];
   }
   return head;
+}
+
+function isHeadFull(head: readonly DeliveryRow[], { mayEstimate = false }: CountOptions): boolean {
+  return mayEstimate && head.length >= ESTIMATED_ROWS_MAX;
+}
+
+interface RetainedCount {
+  readonly retained: number;
+  readonly oldest: Offset | undefined;
+}
+
+/** Returns undefined if that takes too long. */
+async function countRetainedParked(
+  { groups, clock }: Components,
+  { entry, state, stream: { first } }: LoadedGroup,
+): Promise<RetainedCount | undefined> {
+  const endMs = clock.elapsedMs() + COUNTING_MS_MAX;
+  const query: RowQuery = {
+    kind: 'parked',
+    from: lowestRowStart(state, first),
+    limit: ROWS_PER_PAGE,
+  };
+  let retained = 0;
+  let oldest: Offset | undefined;
+  for await (const page of rowPages(groups, entry, query)) {
+    const runs = fromOffset(runsOfRows(page), first);
+    retained += countOf(runs);
+    const lowest = firstOf(runs);
+    if (lowest !== undefined && (oldest === undefined || lowest < oldest)) oldest = lowest;
+    if (page.length === query.limit && clock.elapsedMs() > endMs) return undefined;
+  }
+  return { retained, oldest };
+}
+
+/** No row that starts lower has a message at or above `from`. */
+function lowestRowStart({ totals, needsRecount }: LoadedGroup['state'], from: number): number {
+  return totals.wideRows > 0 || needsRecount ? 0 : Math.max(from - ROW_SPAN, 0);
 }
 
 async function recordDrops(
@@ -166,7 +210,7 @@ export async function coldRowsFrom(
   const isSelected = (row: DeliveryRow): boolean =>
     inLines === undefined || inLines === isLineRow(row);
   const lowest = Math.max(from, stream.first);
-  const start = totals.wideRows > 0 || needsRecount ? 0 : Math.max(lowest - ROW_SPAN, 0);
+  const start = lowestRowStart(state, lowest);
   const rows: DeliveryRow[] = [];
   for await (const page of rowPages(groups, entry, { kind, from: start, limit })) {
     rows.push(...page.filter((row) => !isDropped(row, lowest) && isSelected(row)));

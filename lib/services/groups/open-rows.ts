@@ -163,7 +163,7 @@ export async function firstParked(
 }
 
 /** Almost every group fits in one page. */
-const ROWS_PER_PAGE = 1_000;
+export const ROWS_PER_PAGE = 1_000;
 
 export async function allRows(
   groups: Groups,

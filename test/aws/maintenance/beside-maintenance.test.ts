@@ -7,6 +7,7 @@ import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { runOf } from '../../../lib/core/groups/offset-runs.ts';
 import type { Maintenance } from '../../../lib/ports/maintenance.ts';
 import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
+import { measureBacklog } from '../../../lib/services/groups/backlog.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import {
   changePolicies,
@@ -73,10 +74,10 @@ test('POL6: a rollout beside busy maintenance stops within a page at the deadlin
   });
 });
 
-const DEAD_ROWS = 5_000;
+const ROWS = 5_000;
 
-/** A pushed group with one waiting message, and a row for each of the dead messages that a trim has removed. */
-async function withRemovedRows(): Promise<SlowRuns> {
+/** A pushed group with one waiting message, and a row for each of the dead or parked ones before it, after a trim. */
+async function withRemovedRows({ isParked = false, first = ROWS } = {}): Promise<SlowRuns> {
   const runs = createSlowRuns();
   const { setUp } = runs;
   const reference = { stream: 's', group: 'g' };
@@ -85,13 +86,14 @@ async function withRemovedRows(): Promise<SlowRuns> {
     principal: ANYONE,
     start: { position: { kind: 'first' } },
   });
-  await publishMessages(setUp, { stream: 's', batch: batchOf(...Array(DEAD_ROWS + 1).fill('m')) });
-  for (const at of range(0, DEAD_ROWS / 50)) {
+  await publishMessages(setUp, { stream: 's', batch: batchOf(...Array(ROWS + 1).fill('m')) });
+  for (const at of range(0, ROWS / 25)) {
     const { entry, state } = await setUp.groups.load(idOf(1), 'g');
     const { epoch, version } = state;
     const row = {
       state: 'dead',
       dueMs: 1,
+      ...(isParked && { state: 'ready', isParked, dueMs: runs.clock.nowMs() + HOUR_MS }),
       epoch,
       failures: 1,
       expiries: 0,
@@ -99,8 +101,8 @@ async function withRemovedRows(): Promise<SlowRuns> {
       reason: '',
       history: [],
     };
-    const claimed = 50 * (at + 1);
-    const rows = range(50 * at, claimed).map((offset) => ({
+    const claimed = 25 * (at + 1);
+    const rows = range(25 * at, claimed).map((offset) => ({
       after: { ...row, runs: runOf(offset, offset + 1) },
     }));
     await setUp.groups.change(entry, {
@@ -110,7 +112,7 @@ async function withRemovedRows(): Promise<SlowRuns> {
   }
   const { components } = runs.open({ pushCaller: { refusal: async () => undefined } });
   await setTarget(components, reference, { principal: ANYONE, fields: { function: 'f' } });
-  await setUp.log.trim(idOf(1), DEAD_ROWS);
+  await setUp.log.trim(idOf(1), first);
   await runs.run(runs.sleep(MINUTE_MS));
   return runs;
 }
@@ -123,7 +125,7 @@ test('MO2: the report of a target does not read all rows that retention has remo
   await runs.run(reportTargets({ components, telemetry }, NEVER));
 
   expect(warn).toHaveBeenCalledWith('push_backlog', expect.objectContaining({ depth: 1 }));
-  expect(runs.seen.itemsRead).toBeLessThan(DEAD_ROWS / 2);
+  expect(runs.seen.itemsRead).toBeLessThan(ROWS / 2);
 });
 
 test('MO3: backlog metrics do not read all rows that retention has removed', async () => {
@@ -134,5 +136,33 @@ test('MO3: backlog metrics do not read all rows that retention has removed', asy
   await runs.run(writeBacklogMetrics({ ...runs.openSlow({ partitions: /^H/ }), settings }, NEVER));
 
   expect(write).toHaveBeenCalledWith(expect.stringContaining('"Depth":1,'));
-  expect(runs.seen.itemsRead).toBeLessThan(DEAD_ROWS / 2);
+  expect(runs.seen.itemsRead).toBeLessThan(ROWS / 2);
+});
+
+const estimate = (components) =>
+  measureBacklog(components, { stream: 's', group: 'g' }, { mayEstimate: true });
+
+test.for([ROWS, 3_000])('MO2 MO3: the depth omits %i removed retries', async (first) => {
+  const runs = await withRemovedRows({ isParked: true, first });
+
+  expect(await runs.run(estimate(runs.open().components))).toMatchObject({
+    depth: ROWS + 1 - first,
+  });
+});
+
+test('MO3: a count that takes too long ends, and the depth is not too low', async () => {
+  const runs = await withRemovedRows({ isParked: true, first: 2_000 });
+  const { components } = runs.open();
+  const starts = [];
+  async function rows(entry, query) {
+    starts.push(query.from);
+    await runs.sleep(1_100);
+    return await components.groups.rows(entry, query);
+  }
+
+  const { depth } = await runs.run(
+    estimate({ ...components, groups: { ...components.groups, rows } }),
+  );
+  expect(depth).toBeGreaterThan(ROWS - 2_000);
+  expect(Math.max(...starts)).toBeLessThan(3_000);
 });
