@@ -116,7 +116,12 @@ async function reportSuspects(
   { streamId, suspects }: { readonly streamId: StreamId; readonly suspects: readonly string[] },
   watcher: AuditWatcher,
 ): Promise<void> {
-  const now = await referred(context, streamId);
+  const suspected = new IdSet();
+  for (const name of suspects) {
+    const key = keyOf(name);
+    if (key) suspected.add(key.ulid);
+  }
+  const now = await referred(context, streamId, suspected);
   // An old draft or key index may have been replaced only just now.
   const awaitsRemoval = await hasRemovalDue(context, streamId);
   for (const name of suspects.filter((one) => !(awaitsRemoval && mayBeDerived(one)))) {
@@ -145,11 +150,18 @@ async function auditExpressItems(
   }
 }
 
-async function referred({ table, streams }: AwsContext, streamId: StreamId): Promise<IdSet> {
+/** `among` leaves out all other chunks, of which there can be millions. */
+async function referred(
+  { table, streams }: AwsContext,
+  streamId: StreamId,
+  among?: IdSet,
+): Promise<IdSet> {
   const ids = new IdSet();
   const stream = await streams.loadById(streamId);
   if (stream === undefined) return ids;
-  for await (const { ulid } of referencedChunks(table, stream.tail)) ids.add(ulid);
+  for await (const { ulid } of referencedChunks(table, stream.tail)) {
+    if (among === undefined || among.has(ulid)) ids.add(ulid);
+  }
   for await (const { ulid } of referencedPieces(table, streamId)) ids.add(ulid);
   const { drafts } = await loadDrafts(table, streamId);
   const { indexes } = await loadKeyIndexes(table, streamId);
