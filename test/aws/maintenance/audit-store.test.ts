@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { createAwsContext } from '../../../lib/aws/create-context.ts';
 import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
+import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { AuditFinding } from '../../../lib/ports/audit.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
@@ -89,6 +90,26 @@ test('T14: an audit checks retained data, and skips data that awaits removal', a
   await store.catalog.remove(streamName('t'), idOf(7));
 
   expect(await audit(store)).toEqual({ findings: [], messages: 25 });
+});
+
+test('T14: an old chunk whose commit applies during the listing is no orphan', async () => {
+  const store = await openStream(0);
+  const { table, objects, clock } = store;
+  const uncommitted = await table.get(tailKey(STREAM));
+  await publish(store, append(batchOfSize(1, 100), { timeMs: clock.nowMs() }));
+  const committed = await table.get(tailKey(STREAM));
+  await table.put({ item: uncommitted }, 'repair');
+  await clock.advance(5 * HOUR_MS);
+  async function list(request) {
+    await table.put({ item: committed }, 'repair');
+    return await objects.list(request);
+  }
+
+  expect(await audit(store)).toMatchObject({ findings: [{ kind: 'orphan' }] });
+  expect(await audit({ ...store, objects: { ...objects, list } })).toEqual({
+    findings: [],
+    messages: 50,
+  });
 });
 
 describe('an audit finds', () => {
