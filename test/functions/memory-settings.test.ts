@@ -64,7 +64,7 @@ fullTest(
       options: { json: true },
       host: { stderr: { write: vi.fn() } },
       warn: vi.fn(),
-      confirm: vi.fn(),
+      ask: vi.fn(),
       print: vi.fn(),
     };
     const out = join(folder.path, 'report.json');
