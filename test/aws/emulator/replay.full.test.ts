@@ -107,6 +107,8 @@ test('T25: a key’s packed history takes fewer requests than there are pieces, 
   for (const key of [keyIndexListKey(streamId), draftListKey(streamId)])
     await table.delete({ key }, 'hint');
   expect(await readBoth()).toBeGreaterThanOrEqual(SEALED_SEGMENTS);
+  // A read asks for an index only after it has passed many pieces without a match.
+  await costOfRead(await coldStream(), { key: 'Atlantis' });
   await maintainUntilIndexed();
   expect(await readBoth()).toBeLessThanOrEqual(indexedGets);
 }, 600_000);
