@@ -61,6 +61,7 @@ const EMULATOR_LIMITS: readonly FrontLimit[] = [
   },
   { file: 'start-positions', name: /published later/, why: NO_STREAM },
   { file: 'position-warnings', name: /as=sse|follow=true/, why: NO_STREAM },
+  { file: 'loop-signals', name: /"sse"|"follow"/, why: NO_STREAM },
   { file: 'start-gaps', name: /event stream/, why: NO_STREAM },
   { file: 'page-bounds.slow', name: /event stream/, why: NO_STREAM },
   {
