@@ -414,6 +414,7 @@ def keep_policy_valid(policy):
     """A schema cannot describe RE2 or count bytes. The pattern also spares the other operations' resources."""
     policy["pattern"] = "^logs$"
     definition = policy["definition"]
+    keep_durations_in_range(definition)
     for key, value in definition.items():
         if value is None:
             continue
