@@ -13,8 +13,7 @@ test.each([
   { job: 'repair', mib: 512, expected: { reports: ['undeleted 3000000'] } },
   { job: 'collect', mib: 384, expected: { chunks: 32 * 96_000 } },
 ])('$job stays within $mib MiB', { timeout: 900_000 }, async ({ job, mib, expected }) => {
-  // Without a limit, the peak is mostly garbage, and depends on the machine's memory.
-  const flags = lambdaFlags(512);
+  const flags = job === 'collect' ? lambdaFlags(512) : [];
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, SCRIPT, job]);
   const { result, peakMib } = JSON.parse(stdout);
 
