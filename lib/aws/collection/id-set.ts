@@ -14,9 +14,9 @@ export class IdSet {
 
   add(ulid: Ulid): void {
     if (this.#added === this.#fingerprints.length) {
-      const grown = new BigUint64Array(2 * this.#added);
-      grown.set(this.#fingerprints);
-      this.#fingerprints = grown;
+      // A transfer frees the old buffer at once. After a copy, it would stay until a full garbage collection.
+      const { buffer } = this.#fingerprints;
+      this.#fingerprints = new BigUint64Array(buffer.transfer(2 * buffer.byteLength));
     }
     this.#fingerprints[this.#added++] = fingerprintOf(ulid);
     this.#isSorted = false;
