@@ -60,10 +60,11 @@ const STREAM_WORK = {
   },
 } as const satisfies Record<string, StreamWork>;
 
-/** A busy stream adds these tasks faster than each could take a step of its own. */
+/** A busy stream adds these tasks faster than each could end, and overlapping runs multiply their successors. */
+const REPEATED_KINDS: ReadonlySet<DueTask['kind']> = new Set(['segments', 'drafts', 'removal']);
+
 export function isDuplicate(other: DueTask, task: DueTask): other is DueItem {
-  const isRepeated = task.kind === 'segments' || task.kind === 'drafts';
-  return isRepeated && other.kind === task.kind && other !== task;
+  return REPEATED_KINDS.has(task.kind) && other.kind === task.kind && other !== task;
 }
 
 export async function performTask(

@@ -1,7 +1,8 @@
 /** The tasks of a stream whose history does not fit in one run. A run lasts three modelled seconds. */
 import { expect, test } from 'vitest';
 import { unneededChunks } from '../../../lib/aws/collection/unneeded-chunks.ts';
-import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
+import { createAwsMaintenance } from '../../../lib/aws/maintenance/aws-maintenance.ts';
+import { findDue, putDue } from '../../../lib/aws/maintenance/due-work.ts';
 import { retainStream } from '../../../lib/aws/segments/retain-stream.ts';
 import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
 import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
@@ -147,6 +148,29 @@ test('spare tasks after a long pass list nothing, and become one task', async ()
   for (let spare = 0; spare < 3; spare++) await rig.finish(stream);
 
   expect([rig.read.listings, await tasks()]).toEqual([listings, 2]);
+});
+
+/** Each listing takes five minutes, so a pass takes over an hour. */
+async function listingsOfSlowPass(tasks: number): Promise<number> {
+  const { rig, stream } = await open(PACKED);
+  const context = rig.open();
+  for (let task = 1; task <= tasks; task++)
+    await putDue(context, { kind: 'removal', streamId: stream.id, dueMs: rig.nowMs - task });
+  const list: typeof context.objects.list = (request) => {
+    rig.nowMs += HOUR_MS / 12;
+    return context.objects.list(request);
+  };
+  const maintenance = createAwsMaintenance({ ...context, objects: { ...context.objects, list } });
+
+  const { failed } = await maintenance.run(new AbortController().signal);
+
+  expect([failed, stream.chunks.count()]).toEqual([0, PACKED.unpacked]);
+  expect(await findDue(rig.table, rig.nowMs)).toEqual([]);
+  return rig.read.listings;
+}
+
+test('tasks that are due together share one pass, however long it takes', async () => {
+  expect(await listingsOfSlowPass(5)).toBe(await listingsOfSlowPass(1));
 });
 
 test('T11: later passes skip the history, also behind an unpacked segment, until that is dropped', async () => {
