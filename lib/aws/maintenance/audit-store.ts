@@ -17,6 +17,7 @@ import { type Audit, type AuditWatcher, damagedRecord } from '../../ports/audit.
 import { ignoreCorrupt, StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { IdSet } from '../collection/id-set.ts';
+import { ITEMS_PER_PAGE } from '../read/find-source.ts';
 import { RefCache } from '../read/ref-cache.ts';
 import { auditTornGroups } from '../restore/repair-groups.ts';
 import { auditNotes } from '../restore/repair-notes.ts';
@@ -50,8 +51,9 @@ export function createAwsAudit(dependencies: AwsContext): Audit {
   return {
     repair: () => repairTable(dependencies),
     async run(watcher, signal) {
-      const nothing = { packed: new SegmentCache(), refCache: new RefCache(dependencies.clock) };
-      const context = { ...dependencies, ...nothing };
+      // The audit never reads back. With a longer cache, V8 can move every ref to its old generation, which adds 200 MiB.
+      const refCache = new RefCache(dependencies.clock, ITEMS_PER_PAGE);
+      const context = { ...dependencies, packed: new SegmentCache(), refCache };
       await auditNotes(context.table, watcher);
       const alive = new Set<StreamId>();
       for await (const item of queryAll(context.table, { k: REGISTRY })) {

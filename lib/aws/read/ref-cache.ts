@@ -28,10 +28,12 @@ interface CachedItems {
 
 export class RefCache {
   readonly #clock: Pick<Clock, 'elapsedMs'>;
+  readonly #streamItemsMax: number;
   readonly #streams = recentEntries<StreamId, CachedItems>(ITEMS_MAX);
 
-  constructor(clock: Pick<Clock, 'elapsedMs'>) {
+  constructor(clock: Pick<Clock, 'elapsedMs'>, streamItemsMax: number = STREAM_ITEMS_MAX) {
     this.#clock = clock;
+    this.#streamItemsMax = streamItemsMax;
   }
 
   holding(id: StreamId, offset: number): readonly PlacedRef[] | undefined {
@@ -46,7 +48,7 @@ export class RefCache {
     const bases = new Set(queried.map(([first]) => first?.base));
     const cached = this.#streams.get(id);
     const others = cached?.items.filter(({ refs }) => !bases.has(refs[0]?.base)) ?? [];
-    const items = [...others, ...added].slice(-STREAM_ITEMS_MAX);
+    const items = [...others, ...added].slice(-this.#streamItemsMax);
     this.#streams.set(id, { items, start: cached?.start }, { size: items.length });
   }
 
