@@ -1,4 +1,5 @@
 /** Writes the depth and age of the chosen groups and queues in CloudWatch's embedded metric format (SPEC MO3). */
+import { createCountingBudget } from '../lib/services/groups/cold-rows.ts';
 import { type GroupSurvey, surveyGroups } from '../lib/services/groups/survey-groups.ts';
 import type { FunctionDependencies } from './components.ts';
 import { writeLogLine } from './log-lines.ts';
@@ -18,6 +19,7 @@ export async function writeBacklogMetrics(
   const { namespace: Namespace, patterns } = settings.backlogMetrics;
   const Timestamp = components.clock.nowMs();
   const survey: GroupSurvey = { groups: [], queues: [], isComplete: false };
+  const budget = createCountingBudget();
   const takeTurn = async () => signal.throwIfAborted();
   for (const pattern of patterns) {
     try {
@@ -25,7 +27,7 @@ export async function writeBacklogMetrics(
         streamsMax: STREAMS_MAX,
         pattern,
         takeTurn,
-        mayEstimate: true,
+        budget,
       });
       if (!survey.isComplete)
         throw new Error('backlog_metrics matches too many resources; use narrower patterns');

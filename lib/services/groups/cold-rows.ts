@@ -48,12 +48,21 @@ const ESTIMATED_ROWS_MAX = 1_000;
 /** Well within the time that a function has after its deadline. */
 const COUNTING_MS_MAX = 2_000;
 
+/** The time that all groups of one report may spend on counting retained rows. */
+export interface CountingBudget {
+  remainingMs: number;
+}
+
+export function createCountingBudget(): CountingBudget {
+  return { remainingMs: COUNTING_MS_MAX };
+}
+
 export interface CountOptions {
   /**
    * Bounds the read of rows that retention has removed, of which a trim can leave millions. Unread dead ones
    * count as retained until they are cleaned up. Parked ones do only if the retained rows are too many to count.
    */
-  readonly mayEstimate?: boolean | undefined;
+  readonly budget?: CountingBudget | undefined;
 }
 
 type ColdClass = 'parked' | 'dead';
@@ -61,21 +70,22 @@ type ColdClass = 'parked' | 'dead';
 export async function countColdRows(
   components: Components,
   { loaded, view }: { readonly loaded: LoadedGroup; readonly view: GroupView },
-  options: CountOptions,
+  { budget }: CountOptions,
 ): Promise<ColdCounts> {
   const totals = loaded.state.needsRecount
     ? await recount(components, loaded)
     : loaded.state.totals;
   const { first } = view;
   const count = async (kind: ColdClass) => {
-    const head = totals[kind] === 0 ? [] : await readHead(components, loaded, { ...options, kind });
+    const { rows: head, isPartial } =
+      totals[kind] === 0 ? EMPTY_HEAD : await readHead(components, loaded, { budget, kind });
     const runs = runsOfRows(head);
     const dropped = countOf(belowOffset(runs, first));
     const oldest = firstOf(fromOffset(runs, first));
     const estimate = { retained: Math.max(totals[kind] - dropped, 0), oldest };
     // Dead messages are no part of a group's depth.
-    const mustCount = kind === 'parked' && isHeadFull(head, options);
-    const counted = mustCount ? await countRetainedParked(components, loaded) : undefined;
+    const mustCount = kind === 'parked' && isPartial && budget !== undefined;
+    const counted = mustCount ? await countRetainedParked(components, loaded, budget) : undefined;
     return { head, dropped, ...(counted ?? estimate) };
   };
   const [parked, dead] = [await count('parked'), await count('dead')];
@@ -92,24 +102,30 @@ export async function countColdRows(
   };
 }
 
+interface Head {
+  readonly rows: readonly DeliveryRow[];
+  /** Removed rows may have been left unread. */
+  readonly isPartial: boolean;
+}
+
+const EMPTY_HEAD: Head = { rows: [], isPartial: false };
+
 /** Reads up to the first fully retained row. */
 async function readHead(
   { groups }: Components,
   { entry, stream: { first } }: LoadedGroup,
-  { kind, ...options }: CountOptions & { readonly kind: ColdClass },
-): Promise<readonly DeliveryRow[]> {
-  const head: DeliveryRow[] = [];
+  { kind, budget }: CountOptions & { readonly kind: ColdClass },
+): Promise<Head> {
+  const rows: DeliveryRow[] = [];
   for await (const page of rowPages(groups, entry, { kind, from: 0, limit: 1 })) {
-    head.push(...page);
+    rows.push(...page);
     if (page.some((row) => rowOffset(row) >= first)) break;
-    if (isHeadFull(head, options))
-      return [...head, ...(await groups.rows(entry, { kind, from: first, limit: 1 }))];
+    if (budget !== undefined && rows.length >= ESTIMATED_ROWS_MAX) {
+      rows.push(...(await groups.rows(entry, { kind, from: first, limit: 1 })));
+      return { rows, isPartial: true };
+    }
   }
-  return head;
-}
-
-function isHeadFull(head: readonly DeliveryRow[], { mayEstimate = false }: CountOptions): boolean {
-  return mayEstimate && head.length >= ESTIMATED_ROWS_MAX;
+  return { rows, isPartial: false };
 }
 
 interface RetainedCount {
@@ -117,27 +133,34 @@ interface RetainedCount {
   readonly oldest: Offset | undefined;
 }
 
-/** Returns undefined if that takes too long. */
+/** Returns undefined if the budget runs out or a read fails, because an estimate is better than no figure. */
 async function countRetainedParked(
   { groups, clock }: Components,
   { entry, state, stream: { first } }: LoadedGroup,
+  budget: CountingBudget,
 ): Promise<RetainedCount | undefined> {
-  const endMs = clock.elapsedMs() + COUNTING_MS_MAX;
-  const query: RowQuery = {
-    kind: 'parked',
-    from: lowestRowStart(state, first),
-    limit: ROWS_PER_PAGE,
-  };
+  let from = lowestRowStart(state, first);
   let retained = 0;
   let oldest: Offset | undefined;
-  for await (const page of rowPages(groups, entry, query)) {
+  while (budget.remainingMs > 0) {
+    const beganMs = clock.elapsedMs();
+    const query: RowQuery = { kind: 'parked', from, limit: ROWS_PER_PAGE };
+    const page = await groups.rows(entry, query).catch(ignoreStoreError);
+    budget.remainingMs -= clock.elapsedMs() - beganMs;
+    if (page === undefined) return undefined;
     const runs = fromOffset(runsOfRows(page), first);
     retained += countOf(runs);
     const lowest = firstOf(runs);
     if (lowest !== undefined && (oldest === undefined || lowest < oldest)) oldest = lowest;
-    if (page.length === query.limit && clock.elapsedMs() > endMs) return undefined;
+    if (page.length < query.limit) return { retained, oldest };
+    from = Math.max(...page.map(rowOffset)) + 1;
   }
-  return { retained, oldest };
+  return undefined;
+}
+
+function ignoreStoreError(error: unknown): undefined {
+  if (error instanceof StoreError) return undefined;
+  throw error;
 }
 
 /** No row that starts lower has a message at or above `from`. */
@@ -183,12 +206,7 @@ async function tryChange(
   loaded: LoadedGroup,
   change: GroupChange,
 ): Promise<boolean> {
-  try {
-    return (await saveChange(components, loaded, change)) !== undefined;
-  } catch (error) {
-    if (error instanceof StoreError) return false;
-    throw error;
-  }
+  return (await saveChange(components, loaded, change).catch(ignoreStoreError)) !== undefined;
 }
 
 interface ColdQuery extends RowQuery {

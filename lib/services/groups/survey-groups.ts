@@ -43,7 +43,7 @@ const STREAMS_PER_PAGE = 200;
 export async function surveyGroups(
   components: Components,
   survey: GroupSurvey,
-  { streamsMax, takeTurn, mayEstimate, pattern = '*' }: SurveyOptions,
+  { streamsMax, takeTurn, budget, pattern = '*' }: SurveyOptions,
 ): Promise<void> {
   const { catalog, groups, clock } = components;
   const prefix = pattern.replace(/\*$/, '');
@@ -67,9 +67,7 @@ export async function surveyGroups(
     });
     await inWaves(found.flat().slice(0, GROUPS_MAX - survey.groups.length), async (reference) => {
       await takeTurn();
-      const described = await describeGroup(components, reference, { mayEstimate }).catch(
-        ignoreGone,
-      );
+      const described = await describeGroup(components, reference, { budget }).catch(ignoreGone);
       if (described)
         survey.groups.push({
           ...described,

@@ -4,6 +4,7 @@
  */
 import type { StreamId } from '../../core/log/ids.ts';
 import { measureBacklog } from '../groups/backlog.ts';
+import { type CountingBudget, createCountingBudget } from '../groups/cold-rows.ts';
 import { ignoreGone, logNames } from '../groups/load-group.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { reportFailing, type StateDependencies } from './target-state.ts';
@@ -20,9 +21,10 @@ export async function reportTargets(host: StateDependencies, signal: AbortSignal
   const ids = push.unfinished().toSorted();
   const from = (Math.floor(clock.nowMs() / REPORT_EVERY_MS) * STREAMS_MAX) % ids.length;
   const turn = [...ids.slice(from), ...ids.slice(0, from)].slice(0, STREAMS_MAX);
+  const budget = createCountingBudget();
   await inWaves(turn, async (id) => {
     if (signal.aborted) return;
-    await reportStream(host, id).catch((error: unknown) =>
+    await reportStream(host, id, { budget, signal }).catch((error: unknown) =>
       host.telemetry.error('push_report_failed', { stream_id: id, error }),
     );
   });
@@ -31,6 +33,7 @@ export async function reportTargets(host: StateDependencies, signal: AbortSignal
 async function reportStream(
   { components, telemetry }: StateDependencies,
   id: StreamId,
+  { budget, signal }: { readonly budget: CountingBudget; readonly signal: AbortSignal },
 ): Promise<void> {
   const survey = await components.push.survey(id);
   if (survey === undefined) return;
@@ -39,7 +42,8 @@ async function reportStream(
     const reference = { stream: survey.stream, group: entry.name };
     const names = logNames(reference);
     reportFailing({ components, telemetry }, reference, status);
-    const backlog = await measureBacklog(components, reference, { mayEstimate: true })
+    if (signal.aborted) continue;
+    const backlog = await measureBacklog(components, reference, { budget })
       .catch(ignoreGone)
       .catch((error: unknown) => void telemetry.error('push_report_failed', { ...names, error }));
     const { depth, ageMs = 0 } = backlog ?? {};

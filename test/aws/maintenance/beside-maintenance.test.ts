@@ -6,9 +6,12 @@ import { writeBacklogMetrics } from '../../../functions/backlog-metrics.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { runOf } from '../../../lib/core/groups/offset-runs.ts';
 import type { Maintenance } from '../../../lib/ports/maintenance.ts';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
 import { measureBacklog } from '../../../lib/services/groups/backlog.ts';
+import { createCountingBudget } from '../../../lib/services/groups/cold-rows.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
+import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
 import {
   changePolicies,
   progressOf,
@@ -140,7 +143,7 @@ test('MO3: backlog metrics do not read all rows that retention has removed', asy
 });
 
 const estimate = (components) =>
-  measureBacklog(components, { stream: 's', group: 'g' }, { mayEstimate: true });
+  measureBacklog(components, { stream: 's', group: 'g' }, { budget: createCountingBudget() });
 
 test.for([ROWS, 3_000])('MO2 MO3: the depth omits %i removed retries', async (first) => {
   const runs = await withRemovedRows({ isParked: true, first });
@@ -165,4 +168,66 @@ test('MO3: a count that takes too long ends, and the depth is not too low', asyn
   );
   expect(depth).toBeGreaterThan(ROWS - 2_000);
   expect(Math.max(...starts)).toBeLessThan(3_000);
+});
+
+/** Calls `onPage` before each page of rows that is read after the first 1,600 rows. */
+function watchCounting(components, onPage) {
+  async function rows(entry, query) {
+    if (query.from > 1_600 && query.limit > 1) await onPage();
+    return await components.groups.rows(entry, query);
+  }
+  return { ...components, groups: { ...components.groups, rows } };
+}
+
+test('MO3: retained rows are not counted if all removed ones were read', async () => {
+  const runs = await withRemovedRows({ isParked: true, first: 600 });
+  const onPage = vi.fn();
+
+  const { depth } = await runs.run(estimate(watchCounting(runs.open().components, onPage)));
+
+  expect(depth).toBe(ROWS + 1 - 600);
+  expect(onPage).not.toHaveBeenCalled();
+});
+
+test('MO3: a count that fails leaves the estimate', async () => {
+  const runs = await withRemovedRows({ isParked: true, first: 2_000 });
+  const fail = () => Promise.reject(unavailableError('throttled'));
+
+  const { depth } = await runs.run(estimate(watchCounting(runs.open().components, fail)));
+
+  expect(depth).toBeGreaterThan(ROWS + 1 - 2_000);
+});
+
+test('MO3: a count finds the oldest retained retry', async () => {
+  const runs = await withRemovedRows({ isParked: true, first: 3_000 });
+  const options = { budget: createCountingBudget() };
+
+  const described = describeGroup(runs.open().components, { stream: 's', group: 'g' }, options);
+
+  expect(await runs.run(described)).toMatchObject({ oldest: 3_000 });
+});
+
+test.for([
+  { name: 'share the time for counting', isInterrupted: false, reported: 3 },
+  { name: 'are not measured after the deadline', isInterrupted: true, reported: 1 },
+])('MO2: the targets of a stream $name', async ({ isInterrupted, reported }) => {
+  const runs = await withRemovedRows({ isParked: true, first: 3_000 });
+  const { components, telemetry } = runs.open();
+  const warn = vi.spyOn(telemetry, 'warn');
+  const deadline = new AbortController();
+  const onPage = vi.fn(async () => {
+    await runs.sleep(2_100);
+    if (isInterrupted) deadline.abort();
+  });
+  async function survey(id) {
+    const found = await components.push.survey(id);
+    return { ...found, targets: Array(3).fill(found.targets[0]) };
+  }
+  const push = { ...components.push, unfinished: () => [idOf(1)], survey };
+  const watched = watchCounting({ ...components, push }, onPage);
+
+  await runs.run(reportTargets({ components: watched, telemetry }, deadline.signal));
+
+  expect(warn.mock.calls.filter(([event]) => event === 'push_backlog')).toHaveLength(reported);
+  expect(onPage).toHaveBeenCalledOnce();
 });
