@@ -19,7 +19,8 @@ export const handler = scheduled('delivered', async (dependencies, signal, assis
     // Runs on demand can follow each other closely.
     if (Math.abs(clock.nowMs() - reportedMs) < REPORT_EVERY_MS / 2) return;
     reportedMs = clock.nowMs();
-    await reportTargets(dependencies, signal);
+    const isComplete = await reportTargets(dependencies, signal);
+    if (!isComplete) dependencies.telemetry.warn('push_report_incomplete', {});
   });
   try {
     return await deliverMessages(dependencies, signal, assistants);

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { parse } from 'yaml';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';
@@ -100,6 +101,12 @@ async function startStage(environment = {}) {
   return Object.assign(stage, { invoke, request });
 }
 
+async function startFailingHook() {
+  const hook = createServer((_, response) => response.writeHead(500).end());
+  await once(hook.listen(0, '127.0.0.1'), 'listening');
+  return hook;
+}
+
 test('MO1: a job that fails as a whole is one fault, and a throttled call is none', () => {
   const failed = [
     { function: 'assist', level: 'error', event: 'run_failed' },
@@ -112,11 +119,7 @@ test('MO1: a job that fails as a whole is one fault, and a throttled call is non
 
 describe('the alarms', { timeout: 60_000 }, () => {
   test('MO1 MO2: each has a metric in an incident, and those of a handler name its group or queue', async () => {
-    await using hook = createServer((_, response) => response.writeHead(500).end()).listen(
-      0,
-      '127.0.0.1',
-    );
-    await once(hook, 'listening');
+    await using hook = await startFailingHook();
     const stage = await startStage();
     const { request, invoke, lines } = stage;
     await request('PUT streams/orders');
@@ -158,6 +161,36 @@ describe('the alarms', { timeout: 60_000 }, () => {
     );
     for (const { MetricName } of ALARMS)
       expect(valuesOf(MetricName, lines)[0]?.value, MetricName).toBeTypeOf('number');
+  });
+
+  test.for([
+    { name: 'logged if a target has messages', hasTarget: true },
+    { name: 'not logged without targets', hasTarget: false },
+  ])('MO2: a report that runs out of time is $name', async ({ hasTarget }) => {
+    const stage = await startStage();
+    await using hook = await startFailingHook();
+    await stage.request('PUT queues/mail', { backoff: { base: '1h', cap: '1h' } });
+    await stage.request('POST queues/mail/messages', { id: 1 });
+    if (hasTarget) {
+      await stage.request('PUT queues/mail/push', {
+        url: `http://127.0.0.1:${hook.address().port}`,
+      });
+      await stage.invoke('push', stage.woken.at(-1));
+    }
+    const warnings = () => stage.lines.filter(({ event }) => event === 'push_report_incomplete');
+    await stage.invoke('deliver');
+    expect(warnings()).toEqual([]);
+
+    for (const method of ['get', 'query']) {
+      const read = stage.table[method].bind(stage.table);
+      vi.spyOn(stage.table, method).mockImplementation((...call) =>
+        sleep(5).then(() => read(...call)),
+      );
+    }
+    stage.aheadMs = 60_000;
+    await stage.invoke('deliver', {}, 0);
+
+    expect(warnings()).toHaveLength(hasTarget ? 1 : 0);
   });
 
   test('MO3: maintain writes the depth and age of the selected resources, once each', async () => {

@@ -15,8 +15,11 @@ const STREAMS_MAX = 200;
 /** A target that keeps up logs nothing, so its metric is not billed. */
 const AGE_MS_MIN = 60_000;
 
-/** Never rejects, and makes no request while all targets are idle. */
-export async function reportTargets(host: StateDependencies, signal: AbortSignal): Promise<void> {
+/** Returns false if `signal` aborted before it was done. Never rejects, and makes no request while all targets are idle. */
+export async function reportTargets(
+  host: StateDependencies,
+  signal: AbortSignal,
+): Promise<boolean> {
   const { push, clock } = host.components;
   const ids = push.unfinished().toSorted();
   const from = (Math.floor(clock.nowMs() / REPORT_EVERY_MS) * STREAMS_MAX) % ids.length;
@@ -28,6 +31,7 @@ export async function reportTargets(host: StateDependencies, signal: AbortSignal
       host.telemetry.error('push_report_failed', { stream_id: id, error }),
     );
   });
+  return turn.length === 0 || !signal.aborted;
 }
 
 async function reportStream(

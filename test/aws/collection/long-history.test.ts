@@ -169,7 +169,7 @@ async function listingsOfSlowPass(tasks: number): Promise<number> {
   return rig.read.listings;
 }
 
-test('tasks that are due together share one pass, however long it takes', async () => {
+test('tasks that are due together share one pass, however long it takes (PROTOCOL R14)', async () => {
   expect(await listingsOfSlowPass(5)).toBe(await listingsOfSlowPass(1));
 });
 
