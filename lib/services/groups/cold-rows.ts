@@ -51,10 +51,30 @@ const COUNTING_MS_MAX = 2_000;
 /** The time that all groups of one report may spend on counting retained rows. */
 export interface CountingBudget {
   remainingMs: number;
+  activeReads: number;
+  chargedUntilMs: number;
 }
 
 export function createCountingBudget(): CountingBudget {
-  return { remainingMs: COUNTING_MS_MAX };
+  return { remainingMs: COUNTING_MS_MAX, activeReads: 0, chargedUntilMs: 0 };
+}
+
+/** Time in which several reads are active is charged once. */
+async function chargeRead<Result>(
+  budget: CountingBudget,
+  clock: Components['clock'],
+  read: () => Promise<Result>,
+): Promise<Result> {
+  if (budget.activeReads === 0) budget.chargedUntilMs = clock.elapsedMs();
+  budget.activeReads += 1;
+  try {
+    return await read();
+  } finally {
+    const nowMs = clock.elapsedMs();
+    budget.remainingMs -= nowMs - budget.chargedUntilMs;
+    budget.chargedUntilMs = nowMs;
+    budget.activeReads -= 1;
+  }
 }
 
 export interface CountOptions {
@@ -143,10 +163,10 @@ async function countRetainedParked(
   let retained = 0;
   let oldest: Offset | undefined;
   while (budget.remainingMs > 0) {
-    const beganMs = clock.elapsedMs();
     const query: RowQuery = { kind: 'parked', from, limit: ROWS_PER_PAGE };
-    const page = await groups.rows(entry, query).catch(ignoreStoreError);
-    budget.remainingMs -= clock.elapsedMs() - beganMs;
+    const page = await chargeRead(budget, clock, () => groups.rows(entry, query)).catch(
+      ignoreStoreError,
+    );
     if (page === undefined) return undefined;
     const runs = fromOffset(runsOfRows(page), first);
     retained += countOf(runs);

@@ -198,14 +198,17 @@ test('MO3: a count that fails leaves the estimate', async () => {
   expect(depth).toBeGreaterThan(ROWS + 1 - 2_000);
 });
 
-test('MO3: a count finds the oldest retained retry', async () => {
-  const runs = await withRemovedRows({ isParked: true, first: 3_000 });
-  const options = { budget: createCountingBudget() };
+test.for([2_000, 0])(
+  'MO3: the oldest retained retry is found with %i ms for counting',
+  async (remainingMs) => {
+    const runs = await withRemovedRows({ isParked: true, first: 3_000 });
+    const options = { budget: { ...createCountingBudget(), remainingMs } };
 
-  const described = describeGroup(runs.open().components, { stream: 's', group: 'g' }, options);
+    const described = describeGroup(runs.open().components, { stream: 's', group: 'g' }, options);
 
-  expect(await runs.run(described)).toMatchObject({ oldest: 3_000 });
-});
+    expect(await runs.run(described)).toMatchObject({ oldest: 3_000 });
+  },
+);
 
 test.for([
   { name: 'share the time for counting', isInterrupted: false, reported: 3 },
@@ -229,5 +232,50 @@ test.for([
   await runs.run(reportTargets({ components: watched, telemetry }, deadline.signal));
 
   expect(warn.mock.calls.filter(([event]) => event === 'push_backlog')).toHaveLength(reported);
+  expect(onPage).toHaveBeenCalledOnce();
+});
+
+/** Reports one group as if each of many streams had it. Returns the depths. */
+async function reportStreams(runs, { count, onPage }) {
+  const { components, telemetry } = runs.open();
+  const warn = vi.spyOn(telemetry, 'warn');
+  const push = { ...components.push, unfinished: () => Array(count).fill(idOf(1)) };
+  // The cleanup for one stream would remove the rows of all.
+  const change = () => Promise.reject(unavailableError('throttled'));
+  const groups = { ...components.groups, change };
+  const watched = watchCounting({ ...components, groups, push }, onPage);
+  await runs.run(reportTargets({ components: watched, telemetry }, NEVER));
+  return warn.mock.calls
+    .filter(([event]) => event === 'push_backlog')
+    .map(([, { depth }]) => depth);
+}
+
+test('MO2: concurrent counts are charged once for the same time', async () => {
+  const runs = await withRemovedRows({ isParked: true, first: 4_000 });
+
+  const depths = await reportStreams(runs, { count: 8, onPage: () => runs.sleep(300) });
+
+  expect(depths).toEqual(Array(8).fill(ROWS + 1 - 4_000));
+});
+
+test('MO2: a later wave of streams gets no new time for counting', async () => {
+  const runs = await withRemovedRows({ isParked: true, first: ROWS });
+  const onPage = vi.fn(() => runs.sleep(2_100));
+
+  expect(await reportStreams(runs, { count: 33, onPage })).toHaveLength(33);
+  expect(onPage).toHaveBeenCalledTimes(32);
+});
+
+test('MO3: all patterns share the time for counting', async () => {
+  const runs = await withRemovedRows({ isParked: true, first: 3_000 });
+  const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  const { components, telemetry } = runs.open();
+  const onPage = vi.fn(() => runs.sleep(2_100));
+  const watched = watchCounting(components, onPage);
+  const settings = { backlogMetrics: { namespace: 'n', patterns: ['s', 's*'] } };
+
+  await runs.run(writeBacklogMetrics({ components: watched, telemetry, settings }, NEVER));
+
   expect(onPage).toHaveBeenCalledOnce();
 });
