@@ -1,5 +1,5 @@
 /** Writes the depth and age of the chosen groups and queues in CloudWatch's embedded metric format (SPEC MO3). */
-import { createCountingBudget } from '../lib/services/groups/cold-rows.ts';
+import { CountingBudget } from '../lib/services/groups/counting-budget.ts';
 import { type GroupSurvey, surveyGroups } from '../lib/services/groups/survey-groups.ts';
 import type { FunctionDependencies } from './components.ts';
 import { writeLogLine } from './log-lines.ts';
@@ -19,7 +19,7 @@ export async function writeBacklogMetrics(
   const { namespace: Namespace, patterns } = settings.backlogMetrics;
   const Timestamp = components.clock.nowMs();
   const survey: GroupSurvey = { groups: [], queues: [], isComplete: false };
-  const budget = createCountingBudget();
+  const budget = new CountingBudget(components.clock);
   const takeTurn = async () => signal.throwIfAborted();
   for (const pattern of patterns) {
     try {

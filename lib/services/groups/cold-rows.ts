@@ -36,6 +36,7 @@ import type { Offset } from '../../core/log/ids.ts';
 import type { RowQuery } from '../../ports/groups.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
+import type { CountingBudget } from './counting-budget.ts';
 import { type GroupReference, type LoadedGroup, loadGroup, viewWithoutRows } from './load-group.ts';
 import { allRows, ROWS_PER_PAGE, rowPages } from './open-rows.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
@@ -45,37 +46,6 @@ const CLEANUP_WRITES_MAX = 10;
 
 /** More than one description can clean up. */
 const ESTIMATED_ROWS_MAX = 1_000;
-/** Well within the time that a function has after its deadline. */
-const COUNTING_MS_MAX = 2_000;
-
-/** The time that all groups of one report may spend on counting retained rows. */
-export interface CountingBudget {
-  remainingMs: number;
-  activeReads: number;
-  chargedUntilMs: number;
-}
-
-export function createCountingBudget(): CountingBudget {
-  return { remainingMs: COUNTING_MS_MAX, activeReads: 0, chargedUntilMs: 0 };
-}
-
-/** Time in which several reads are active is charged once. */
-async function chargeRead<Result>(
-  budget: CountingBudget,
-  clock: Components['clock'],
-  read: () => Promise<Result>,
-): Promise<Result> {
-  if (budget.activeReads === 0) budget.chargedUntilMs = clock.elapsedMs();
-  budget.activeReads += 1;
-  try {
-    return await read();
-  } finally {
-    const nowMs = clock.elapsedMs();
-    budget.remainingMs -= nowMs - budget.chargedUntilMs;
-    budget.chargedUntilMs = nowMs;
-    budget.activeReads -= 1;
-  }
-}
 
 export interface CountOptions {
   /**
@@ -155,18 +125,16 @@ interface RetainedCount {
 
 /** Returns undefined if the budget runs out or a read fails, because an estimate is better than no figure. */
 async function countRetainedParked(
-  { groups, clock }: Components,
+  { groups }: Components,
   { entry, state, stream: { first } }: LoadedGroup,
   budget: CountingBudget,
 ): Promise<RetainedCount | undefined> {
   let from = lowestRowStart(state, first);
   let retained = 0;
   let oldest: Offset | undefined;
-  while (budget.remainingMs > 0) {
+  while (budget.hasTime()) {
     const query: RowQuery = { kind: 'parked', from, limit: ROWS_PER_PAGE };
-    const page = await chargeRead(budget, clock, () => groups.rows(entry, query)).catch(
-      ignoreStoreError,
-    );
+    const page = await budget.charge(() => groups.rows(entry, query)).catch(ignoreStoreError);
     if (page === undefined) return undefined;
     const runs = fromOffset(runsOfRows(page), first);
     retained += countOf(runs);

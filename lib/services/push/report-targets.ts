@@ -4,7 +4,7 @@
  */
 import type { StreamId } from '../../core/log/ids.ts';
 import { measureBacklog } from '../groups/backlog.ts';
-import { type CountingBudget, createCountingBudget } from '../groups/cold-rows.ts';
+import { CountingBudget } from '../groups/counting-budget.ts';
 import { ignoreGone, logNames } from '../groups/load-group.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { reportFailing, type StateDependencies } from './target-state.ts';
@@ -15,7 +15,13 @@ const STREAMS_MAX = 200;
 /** A target that keeps up logs nothing, so its metric is not billed. */
 const AGE_MS_MIN = 60_000;
 
-/** Returns false if `signal` aborted before it was done. Never rejects, and makes no request while all targets are idle. */
+interface Report {
+  readonly budget: CountingBudget;
+  readonly signal: AbortSignal;
+  isComplete: boolean;
+}
+
+/** Returns false if `signal` made it skip a stream or target. Never rejects, and makes no request while all targets are idle. */
 export async function reportTargets(
   host: StateDependencies,
   signal: AbortSignal,
@@ -24,20 +30,25 @@ export async function reportTargets(
   const ids = push.unfinished().toSorted();
   const from = (Math.floor(clock.nowMs() / REPORT_EVERY_MS) * STREAMS_MAX) % ids.length;
   const turn = [...ids.slice(from), ...ids.slice(0, from)].slice(0, STREAMS_MAX);
-  const budget = createCountingBudget();
+  const report: Report = { budget: new CountingBudget(clock), signal, isComplete: true };
   await inWaves(turn, async (id) => {
-    if (signal.aborted) return;
-    await reportStream(host, id, { budget, signal }).catch((error: unknown) =>
+    if (skipIfAborted(report)) return;
+    await reportStream(host, id, report).catch((error: unknown) =>
       host.telemetry.error('push_report_failed', { stream_id: id, error }),
     );
   });
-  return turn.length === 0 || !signal.aborted;
+  return report.isComplete;
+}
+
+function skipIfAborted(report: Report): boolean {
+  if (report.signal.aborted) report.isComplete = false;
+  return report.signal.aborted;
 }
 
 async function reportStream(
   { components, telemetry }: StateDependencies,
   id: StreamId,
-  { budget, signal }: { readonly budget: CountingBudget; readonly signal: AbortSignal },
+  report: Report,
 ): Promise<void> {
   const survey = await components.push.survey(id);
   if (survey === undefined) return;
@@ -46,8 +57,8 @@ async function reportStream(
     const reference = { stream: survey.stream, group: entry.name };
     const names = logNames(reference);
     reportFailing({ components, telemetry }, reference, status);
-    if (signal.aborted) continue;
-    const backlog = await measureBacklog(components, reference, { budget })
+    if (skipIfAborted(report)) continue;
+    const backlog = await measureBacklog(components, reference, { budget: report.budget })
       .catch(ignoreGone)
       .catch((error: unknown) => void telemetry.error('push_report_failed', { ...names, error }));
     const { depth, ageMs = 0 } = backlog ?? {};

@@ -9,7 +9,7 @@ import type { Maintenance } from '../../../lib/ports/maintenance.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
 import { measureBacklog } from '../../../lib/services/groups/backlog.ts';
-import { createCountingBudget } from '../../../lib/services/groups/cold-rows.ts';
+import { CountingBudget } from '../../../lib/services/groups/counting-budget.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
 import {
@@ -143,7 +143,11 @@ test('MO3: backlog metrics do not read all rows that retention has removed', asy
 });
 
 const estimate = (components) =>
-  measureBacklog(components, { stream: 's', group: 'g' }, { budget: createCountingBudget() });
+  measureBacklog(
+    components,
+    { stream: 's', group: 'g' },
+    { budget: new CountingBudget(components.clock) },
+  );
 
 test.for([ROWS, 3_000])('MO2 MO3: the depth omits %i removed retries', async (first) => {
   const runs = await withRemovedRows({ isParked: true, first });
@@ -202,7 +206,8 @@ test.for([2_000, 0])(
   'MO3: the oldest retained retry is found with %i ms for counting',
   async (remainingMs) => {
     const runs = await withRemovedRows({ isParked: true, first: 3_000 });
-    const options = { budget: { ...createCountingBudget(), remainingMs } };
+    const options = { budget: new CountingBudget(runs.clock) };
+    await runs.run(options.budget.charge(() => runs.sleep(2_000 - remainingMs)));
 
     const described = describeGroup(runs.open().components, { stream: 's', group: 'g' }, options);
 
@@ -229,8 +234,9 @@ test.for([
   const push = { ...components.push, unfinished: () => [idOf(1)], survey };
   const watched = watchCounting({ ...components, push }, onPage);
 
-  await runs.run(reportTargets({ components: watched, telemetry }, deadline.signal));
+  const report = reportTargets({ components: watched, telemetry }, deadline.signal);
 
+  expect(await runs.run(report)).toBe(!isInterrupted);
   expect(warn.mock.calls.filter(([event]) => event === 'push_backlog')).toHaveLength(reported);
   expect(onPage).toHaveBeenCalledOnce();
 });
@@ -278,4 +284,17 @@ test('MO3: all patterns share the time for counting', async () => {
   await runs.run(writeBacklogMetrics({ components: watched, telemetry, settings }, NEVER));
 
   expect(onPage).toHaveBeenCalledOnce();
+});
+
+test('MO2: a report is complete if its deadline passes during the last target', async () => {
+  const runs = await withRemovedRows({ isParked: true, first: 3_000 });
+  const { components, telemetry } = runs.open();
+  const deadline = new AbortController();
+  const watched = watchCounting(components, () => deadline.abort());
+  await components.push.wakeUps(0);
+
+  const report = reportTargets({ components: watched, telemetry }, deadline.signal);
+
+  expect(await runs.run(report)).toBe(true);
+  expect(deadline.signal.aborted).toBe(true);
 });
