@@ -28,19 +28,22 @@ export function appendCommand<
     ...append,
     count: batch.count,
     bytesFrom: (index: number) => bytesFrom(batch, index),
-    valuesOf: (header: string) => messageValues(batch, header),
+    valuesOf: (header: string) => messageValues(batch, header, append.recordedBefore),
   };
 }
 
-/** Extracts deduplication values from the headers of encoded records (SPEC M2, M4). */
+/** Extracts deduplication values from the headers of encoded records, except those at the `exempt` indexes (SPEC M2, M4). */
 export function messageValues(
   { count, records }: Pick<ChunkContent, 'count' | 'records'>,
   header: string,
+  exempt: readonly number[] = [],
 ): MessageValues {
+  const skipped = new Set(exempt);
   const reader = new VarintReader(records);
   const messages: ValuedMessage[] = [];
   for (let index = 0; index < count; index++) {
     const record = decodeRecord(reader);
+    if (skipped.has(index)) continue;
     const read = messageValue({ record, index, count }, header, headerTexts);
     if (read.kind === 'reject') return { ...read, index };
     if (read.kind === 'ok') messages.push({ ...read.own, index, bytes: recordBytes(record) });

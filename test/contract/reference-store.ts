@@ -260,7 +260,7 @@ function commitOne({ streams, records }: Log, append: Append): CommitOutcome {
         ...append,
         count: batch.count,
         bytesFrom: (index) => cut(batch, index).bytes,
-        valuesOf: (header) => messageValues(batch, header),
+        valuesOf: (header) => messageValues(batch, header, append.recordedBefore),
       },
     ],
   );

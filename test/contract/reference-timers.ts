@@ -87,11 +87,7 @@ function releaseOnce(
     if (!plan.sendings.some(({ indexes }) => indexes.includes(index))) lost.delete(index);
   }
   for (const sending of plan.sendings) {
-    const own = appendOf(sending, { going, timeMs });
-    const judged = append(own);
-    const isJudged = judged.kind === 'reject' && judged.code !== 'stream_not_found';
-    const everything = sending.indexes.map((_, place) => place);
-    const outcome = isJudged ? append({ ...own, recordedBefore: everything }) : judged;
+    const outcome = append(appendOf(sending, { going, timeMs }));
     if (outcome.kind === 'reject') continue;
     for (const index of sending.indexes) lost.delete(index);
     if (outcome.kind === 'stored') stored.push(outcome.streamId);

@@ -56,8 +56,8 @@ export async function loadLegacyStore(
 function carriedValues(appends: readonly Append[], header: string) {
   const values = new Set<string>();
   let count = 0;
-  for (const { batch } of appends) {
-    const carried = messageValues(batch, header);
+  for (const { batch, recordedBefore } of appends) {
+    const carried = messageValues(batch, header, recordedBefore);
     const own = carried.kind === 'ok' ? carried.messages : [];
     if (count > 0 && values.size + own.length > VALUES_READ_MAX) break;
     for (const { value } of own) values.add(value);

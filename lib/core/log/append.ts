@@ -46,7 +46,7 @@ export interface AppendCommand {
   readonly timeMs: number;
   /** Logical bytes of the messages from `index` (0 … count - 1) on. */
   bytesFrom(index: number): number;
-  /** Extracts deduplication values from the given header. When absent, no message has one. */
+  /** Extracts deduplication values from the given header, except those of `recordedBefore`. When absent, no message has one. */
   valuesOf?(header: string): MessageValues;
   readonly publisher?: PublisherClaim;
   readonly idempotency?: Idempotency;
@@ -56,7 +56,7 @@ export interface AppendCommand {
   readonly fencingToken?: string;
   /** Delayed messages, sorted by index. */
   readonly delays?: readonly Delay[];
-  /** Indexes of messages that were deduplicated on acceptance and skip the check now (SPEC L3). */
+  /** Indexes of messages that skip deduplication, usually because it was done on acceptance (SPEC L3, L7). */
   readonly recordedBefore?: readonly number[];
   /** Exchange deduplication records to update atomically with the append (SPEC M5). */
   readonly records?: readonly RecordClaim[];
@@ -353,8 +353,7 @@ function carriedValues(
   const values = valuesOf(settings.header);
   if (values.kind === 'reject') return { ...values, code: 'invalid_request' };
 
-  const before = new Set(recordedBefore);
-  const messages = values.messages.filter(({ index }) => !before.has(index));
+  const { messages } = values;
   // All of it is written in one transaction.
   const written = messages.length + delays.length + (command.records?.length ?? 0);
   const [limit, actual] = [LARGE_CACHE_VALUES_MAX, written];

@@ -14,7 +14,7 @@ import type { PublisherName, StreamName } from '../../core/log/ids.ts';
 import type { PublisherRecord } from '../../core/log/publisher.ts';
 import { appendCommand, withoutSkipped } from '../../format/chunk-content.ts';
 import type { Append } from '../../ports/log-store.ts';
-import { isCorrupt } from '../../ports/store-error.ts';
+import { isCorrupt, unavailableError } from '../../ports/store-error.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import { recordsAt } from '../../wire/record-list.ts';
 import type { ReleaseStep } from '../delayed/delayed-table.ts';
@@ -98,11 +98,12 @@ export class CommitWriter {
     return this.#change(appends, () => {
       if (!this.#delayed.advance(steps)) return undefined;
       for (const message of postponed) this.#delayed.postpone(message);
-      return this.#commitAll(appends).map((outcome, index) => {
-        const append = appends[index];
-        const isRejected = outcome.kind === 'reject' && outcome.code !== 'stream_not_found';
-        return append && isRejected ? this.#commitReleased(append) : outcome;
-      });
+      const outcomes = this.#commitAll(appends);
+      if (outcomes.some((one) => one.kind === 'reject' && one.code !== 'stream_not_found'))
+        throw unavailableError(
+          "a destination's deduplication changed during the release, which will be planned again",
+        );
+      return outcomes;
     });
   }
 
@@ -115,14 +116,6 @@ export class CommitWriter {
         return isCorrupt(toStoreError(error, 'reading'));
       }
     });
-  }
-
-  /** Skips deduplication: these messages were already accepted and must be delivered. */
-  #commitReleased(append: Append): CommitOutcome {
-    const recordedBefore = Array.from({ length: append.batch.count }, (_, index) => index);
-    const [outcome] = this.#commitAll([{ ...append, recordedBefore }]);
-    assert(outcome !== undefined, 'an append without an outcome');
-    return outcome;
   }
 
   #change<Outcomes extends readonly CommitOutcome[] | undefined>(

@@ -115,3 +115,36 @@ describe('a deduplication value', () => {
     expect(await countsIn(api, 'q')).toEqual([1]);
   });
 });
+
+describe('a destination that deduplicates', () => {
+  async function releaseTogether(api: LocalApi, cacheSize: number, headers: readonly object[]) {
+    await api.call('PUT /v1/streams/q', { body: { deduplication: { cache_size: cacheSize } } });
+    await declareStreams(api, 'plain');
+    await declareExchange(api, 'e', { type: 'fanout', delayed: true });
+    await bind(api, ['e', 'q']);
+    await bind(api, ['e', 'plain']);
+    const messages = headers.map((own) => ({ text: 'm', headers: own, delay_ms: 100 }));
+    await send(api, 'e', { messages });
+    await passMs(api, 100);
+    return await countsIn(api, 'q', 'plain');
+  }
+
+  test.for([99, 100, 350])(
+    'L16: checks all %i messages that are due together against a large cache',
+    async (count, { api }) => {
+      const headers = Array.from({ length: count }, (_, at) => ({
+        'x-deduplication-header': `${at % 50}`,
+      }));
+      expect(await releaseTogether(api, 1_000, headers)).toEqual([50, count]);
+    },
+  );
+
+  test.for([10, 1_000])(
+    'L7 L16: exempts only the message with an invalid header, with a cache of %i',
+    async (cacheSize, { api }) => {
+      const invalid = { ...VALUE, 'x-cache-ttl': 'soon' };
+      const headers = [VALUE, invalid, ...Array(120).fill(VALUE), invalid, {}];
+      expect(await releaseTogether(api, cacheSize, headers)).toEqual([4, 124]);
+    },
+  );
+});
