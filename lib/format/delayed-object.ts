@@ -30,13 +30,13 @@ interface LargeMessage {
 }
 
 const PREFIX = [0x56, 0x48, 1] as const;
-const ID_BYTES = 22;
+export const DELAYED_ID_BYTES = 22;
 
 /** Reading this many bytes covers all ids. */
-export const DELAYED_HEADER_BYTES_MAX = PREFIX.length + 1 + DELAYED_ITEMS_MAX * ID_BYTES;
+export const DELAYED_HEADER_BYTES_MAX = PREFIX.length + 1 + DELAYED_ITEMS_MAX * DELAYED_ID_BYTES;
 
 /** A record starts here only if it is alone in its object. */
-export const SOLE_RECORD_OFFSET = PREFIX.length + 1 + ID_BYTES;
+export const SOLE_RECORD_OFFSET = PREFIX.length + 1 + DELAYED_ID_BYTES;
 
 export function encodeDelayedId(id: DelayedId): Uint8Array {
   return Buffer.from(id, 'hex');
@@ -70,7 +70,9 @@ export function decodeDelayedIds(object: Uint8Array, label: string): readonly De
       throw new CorruptChunk(`not a version ${PREFIX[2]} delayed message object`);
     }
     const count = reader.byte('count');
-    return Array.from({ length: count }, () => decodeDelayedId(reader.take(ID_BYTES, 'id')));
+    return Array.from({ length: count }, () =>
+      decodeDelayedId(reader.take(DELAYED_ID_BYTES, 'id')),
+    );
   } catch (error) {
     throw asCorrupt(error, label);
   }

@@ -54,6 +54,7 @@ const REMEDIES = {
   exchange: RESTORE,
   'super stream': RESTORE,
   document: RESTORE,
+  'delay shard': RESTORE,
   schedule: 'set it again or delete it',
   'push status': 'the next call of the target replaces it',
   'MQTT client': 'delete the queue of its session, if it has one',

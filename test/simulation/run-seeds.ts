@@ -17,8 +17,9 @@ export interface SeedRange {
 
 const TOLD_EVERY_MS = 2_000;
 const TRACE_LINES_TOLD = 40;
-const FAULT =
-  /\((unavailable|lostRequest|lostAnswer|late|repeated|lateTwin|split|conflict)\)|crashes|stands still|clock off/g;
+/** Faults, and the structures that a scenario must be seen to reach. */
+const COUNTED =
+  /\((unavailable|lostRequest|lostAnswer|late|repeated|lateTwin|split|conflict)\)|crashes|stands still|clock off|^formed \w+/g;
 
 interface Totals {
   runs: number;
@@ -77,7 +78,7 @@ function count(totals: Totals, trace: readonly string[]): void {
   totals.runs++;
   totals.steps += trace.length;
   for (const line of trace) {
-    for (const [text, kind = text] of line.matchAll(FAULT)) {
+    for (const [text, kind = text] of line.matchAll(COUNTED)) {
       totals.faults.set(kind, (totals.faults.get(kind) ?? 0) + 1);
     }
   }

@@ -31,6 +31,14 @@ test('Q5 Q10 DL6: a queue accounts for every message under faults', async () => 
   expect(code).toBe(0);
 });
 
+test('L4 L5 L10: the simulation forms bulks, ranges and rounds, and cancels by the cutoff', async () => {
+  const { code, output } = await simulate('--scenario', 'delaying-bulks', '--seeds', '8');
+
+  for (const name of ['bulk', 'range', 'round', 'cutoff'])
+    expect(output).toContain(`formed ${name}`);
+  expect(code).toBe(0);
+});
+
 test.for([
   ['T11: the simulation reaches a resumed scan', 'collecting', 'resumed-scan-skipped'],
   ['T26: the simulation reads a derived bundle', 'deriving', 'derived-reversed'],

@@ -15,7 +15,7 @@ export async function requestOrphanScan(table: Table, target: StreamId): Promise
     limit: 1,
   });
   if (items.length === 0) return;
-  await table.put(newShard(shard, false), 'versioned');
+  await table.put(newShard(shard), 'versioned');
   await table.update(
     {
       key: shardKey(shard),

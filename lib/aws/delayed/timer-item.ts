@@ -79,8 +79,13 @@ export function encodeTimer({ message, jsonChecked, body, previous }: StoredTime
   };
 }
 
+/** Also for the pointer to a bulk. */
+export function timerIdOf(item: Item): DelayedId {
+  return storedDelayedId(textOf(item, 's'));
+}
+
 export function decodeTimer(item: Item): StoredTimer {
-  const id = storedDelayedId(textOf(item, 's'));
+  const id = timerIdOf(item);
   const common = {
     id,
     target: decodeTarget(item),
@@ -120,7 +125,8 @@ export function decodeTarget(item: Item): DelayTarget {
     : { kind: 'stream', name: textOf(item, 'n') as StreamName, id: streamId(id) };
 }
 
-export function createdText(id: DelayedId): string {
+/** Also for a prefix of an id. */
+export function createdText(id: string): string {
   return id.slice(CREATED_AT.start, CREATED_AT.end);
 }
 

@@ -253,8 +253,9 @@ function timersOf(
   target: DelayTarget,
 ): readonly PlannedTimer[] {
   const records = recordsAt(batch.records, held);
+  const byIndex = new Map(delays.map((delay) => [delay.index, delay]));
   return held.map((place, at) => {
-    const delay = delays.find(({ index }) => index === place);
+    const delay = byIndex.get(place);
     const record = records[at];
     assert(delay !== undefined && record !== undefined, 'a delayed message has no delay or record');
     const { id, bytes } = delay;

@@ -4,7 +4,7 @@
  */
 
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
-import { decodeDelayedId, encodeDelayedId } from '../../format/delayed-object.ts';
+import { DELAYED_ID_BYTES, decodeDelayedId, encodeDelayedId } from '../../format/delayed-object.ts';
 import { ULID_BYTES, type Ulid, ulidOf } from '../../format/ulid.ts';
 import { joinBytes } from '../../wire/bytes.ts';
 import {
@@ -33,8 +33,6 @@ export interface TailWitness {
   readonly journalFrom: number;
   readonly hasPublishers: boolean;
 }
-
-const DELAYED_ID_BYTES = 22;
 
 export function witnessValue(commit: PlannedCommit): Attribute {
   const parts = [commit.plan.parts.length > 0 ? commit.ulid : undefined, lastDelayedOf(commit)];

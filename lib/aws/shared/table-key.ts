@@ -218,6 +218,15 @@ export function shardKey(shard: number): ItemKey {
   return { k: timerPartition(shard), s: '!' };
 }
 
+/** Sorts between the shard's item and its messages, so that one query reads all three. */
+export function wakeFlagKey(shard: number): ItemKey {
+  return { k: timerPartition(shard), s: '#' };
+}
+
+export function cutoffKey(shard: number, copy: number): ItemKey {
+  return { k: `cutoff.${shard}.${copy}`, s: 'c' };
+}
+
 export function groupListPartition(id: StreamId): string {
   return `U${id}`;
 }

@@ -34,6 +34,11 @@ export function dueMsOf(id: DelayedId): number {
   return Number.parseInt(id.slice(0, DUE_DIGITS), 16);
 }
 
+/** For ids, or prefixes that go beyond the due time. */
+export function haveSameDueTime(one: string, other: string): boolean {
+  return one.length > DUE_DIGITS && other.startsWith(one.slice(0, DUE_DIGITS));
+}
+
 /** An exclusive upper bound on the ids of messages due at or before `nowMs`. */
 export function delayedIdAfter(nowMs: number): string {
   return Math.min(nowMs + 1, DUE_MS_MAX)

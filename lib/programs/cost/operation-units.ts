@@ -109,6 +109,12 @@ export const OPERATION_UNITS = {
   dropLarge: units({ gets: 1 }),
   /** Writes and completes the plan. Add a unit for each message, and a publish without its PUT. */
   release: units({ writeUnits: 3 }),
+  /** A shard raises its cutoff at most once a second, and only if it has due messages. */
+  raiseCutoff: units({ writeUnits: 8 }),
+  /** A request that forms a bulk. Add 2 units for each further KB of its index. */
+  delayBulk: units({ puts: 1, writeUnits: 8 }),
+  /** What a bulk adds to the release that takes all of it, with the same addition for its index. */
+  releaseBulk: units({ gets: 1, writeUnits: 9 }),
   cancelHeld: units({ writeUnits: 7 }),
   /** A poll that finds nothing due. */
   pollDue: units({ readUnits: 4 }),

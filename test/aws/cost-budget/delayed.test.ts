@@ -8,7 +8,7 @@ import { batchOf, publisherName } from '../../support/batches.ts';
 import { appendTo, type CountedStore, openStream, publishEach } from './counted-store.ts';
 
 const { delayOne, holdTogether, holdLarge, release, cancelHeld, pollDue } = OPERATION_UNITS;
-const { publish, dropLarge } = OPERATION_UNITS;
+const { publish, dropLarge, delayBulk, releaseBulk, raiseCutoff } = OPERATION_UNITS;
 
 const LATER_MS = 3_600_000;
 let arrived = 0;
@@ -76,20 +76,28 @@ describe('a single delayed message', () => {
 });
 
 describe('several delayed messages of one request', () => {
-  test.each([2, 10, 99])('%i are delayed for 2 units each plus 2', async (count) => {
+  test.each([2, 9])('%i are delayed for 2 units each plus 2', async (count) => {
     const store = await openHolding();
     const bodies = Array.from({ length: count }, () => bodyOf(900));
     const cost = await store.costOf(() => delay(store, ...bodies));
     expect(cost).toEqual(plus(holdTogether, { writeUnits: 2 * count }));
   });
 
-  test.each([2, 10, 99])('%i are released together for one unit each', async (count) => {
+  test.each([2, 9])('%i are released together for one unit each', async (count) => {
     const store = await openHolding();
     await delay(store, ...Array.from({ length: count }, () => bodyOf(900)));
     const { puts, writeUnits } = await store.costOf(() => releaseAll(store));
     // The plan lists each message in 22 bytes, and is written once and removed once.
     const plans = 2 * Math.ceil((150 + 22 * count) / 1024);
     expect({ puts, writeUnits }).toEqual({ puts: 1, writeUnits: count + 1 + plans });
+  });
+
+  test.each([10, 99])('%i with one due time cost as much as one bulk', async (count) => {
+    const store = await openHolding();
+    const bodies = Array(count).fill(bodyOf(900));
+    expect(await store.costOf(() => delay(store, ...bodies))).toEqual(delayBulk);
+    const { gets, writeUnits } = plus(release, releaseBulk);
+    expect(await store.costOf(() => releaseAll(store))).toMatchObject({ gets, writeUnits });
   });
 
   test('together with immediate ones cost one transaction with the publish', async () => {
@@ -120,6 +128,7 @@ test.each([900, 4_000])(
   'L10: cancelling a message of %i bytes is one transaction',
   async (bytes) => {
     const store = await openHolding();
+    await store.clock.advance(2_000);
     const [id = heldIdOf(0, 0)] = await delay(store, bodyOf(bytes));
     const { writeUnits, puts } = await store.costOf(() => store.timers.cancel(id));
     expect({ writeUnits, puts }).toEqual({
@@ -128,6 +137,20 @@ test.each([900, 4_000])(
     });
   },
 );
+
+test('a release raises the cutoff once a second', async () => {
+  const store = await openHolding();
+  for (const [ms, raising] of [
+    [1_000, 0],
+    [1, raiseCutoff.writeUnits],
+    [1, 0],
+  ]) {
+    await store.clock.advance(ms);
+    await delay(store, 'a');
+    const { writeUnits } = await store.costOf(() => releaseAll(store));
+    expect(writeUnits).toBe(release.writeUnits + 1 + raising);
+  }
+});
 
 describe('a poll that finds nothing due', () => {
   test('is one read unit per shard', async () => {
@@ -140,7 +163,7 @@ describe('a poll that finds nothing due', () => {
   test('costs no more when many messages are due later', async () => {
     const store = await openHolding();
     const { clock } = store;
-    await delay(store, ...Array.from({ length: 99 }, () => bodyOf(900)));
+    await delay(store, ...Array.from({ length: 9 }, () => bodyOf(900)));
     await clock.advance(-1);
     expect(await store.costOf(() => releaseAll(store))).toEqual(pollDue);
   });

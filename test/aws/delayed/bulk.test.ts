@@ -161,7 +161,7 @@ test.each(['missing', 'outdated'])('L5: repair restores a pointer that is %s', a
 });
 
 test('L11: a shard with a backlog does not keep an idle one from being read again', async () => {
-  const { fleet } = await withRequests(1, Array(6).fill(1_000));
+  const { fleet } = await withRequests(1, Array(35).fill(1_000));
   await fleet.run(fleet.sleep(30_000));
   const delayed = [{ index: 0, field: 'delay_ms', delay: { kind: 'after', ms: 100 } }];
   const streams = range(0, 8).map((at) => `other${at}`);

@@ -168,7 +168,7 @@ test('a large batch keeps its bodies in one object, and is released whole', asyn
   const texts = Array.from({ length: 99 }, (_, n) => `${n}`.padEnd([10, 3_000, 5_000][n % 3], 'x'));
   await delay(
     store,
-    texts.map((body) => ({ body, dueMs: 5_000 })),
+    texts.map((body, at) => ({ body, dueMs: 4_900 + at })),
   );
   expect(store.table.costs.findLast(({ operation }) => operation === 'transact').writeUnits).toBe(
     200,

@@ -10,14 +10,14 @@ import { range } from '../../support/read/read-steps.ts';
 const { signal } = new AbortController();
 
 /** Streams `live` and `gone` share a shard. The messages of `gone` are due last, and it is deleted. */
-async function withOrphans(liveRequests: number) {
+async function withOrphans(liveRequests: number, orphanedBulks = 0) {
   const fleet = createFleet(1);
   const { setUp } = fleet;
-  const delay = (stream: string, bodies: readonly string[], ms: number) => {
+  const delay = (stream: string, bodies: readonly string[], { ms, stepMs = 1 }) => {
     const delayed = bodies.map((_, index) => ({
       index,
       field: 'delay_ms',
-      delay: { kind: 'after', ms },
+      delay: { kind: 'after', ms: ms + index * stepMs },
     }));
     return publishMessages(setUp, { stream, batch: batchOf(...bodies), delayed });
   };
@@ -26,8 +26,10 @@ async function withOrphans(liveRequests: number) {
     ['gone', idOf(32)],
   ])
     await setUp.catalog.create({ name, streamId, settings: {}, createdMs: 0 });
-  for (const _ of range(0, liveRequests)) await delay('live', Array(90).fill('m'), 1e9);
-  await delay('gone', ['m', 'x'.repeat(5_000)], 2e9);
+  for (const _ of range(0, liveRequests)) await delay('live', Array(90).fill('m'), { ms: 1e9 });
+  await delay('gone', ['m', 'x'.repeat(5_000)], { ms: 2e9 });
+  for (const _ of range(0, orphanedBulks))
+    await delay('gone', Array(10).fill('m'), { ms: 3e9, stepMs: 0 });
   await setUp.catalog.remove('gone', idOf(32));
   await fleet.run(fleet.maintenance().run(signal));
   const drop = async () => {
@@ -69,5 +71,12 @@ test('L12: keeps the messages of a stream that only lacks its registry entry', a
   await fleet.table.delete({ key: registryKey('live') }, 'repair');
 
   expect(await drop()).toEqual([2]);
+  expect(stored()).toHaveLength(90);
+});
+
+test('L12: drops many small bulks in one plan', async () => {
+  const { drop, stored } = await withOrphans(1, 130);
+
+  expect(await drop()).toEqual([2, 1_000, 300]);
   expect(stored()).toHaveLength(90);
 });

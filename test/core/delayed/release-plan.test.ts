@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
+  COPIES_MAX,
   type PlannedMessage,
   planRelease,
-  RELEASED_MAX,
 } from '../../../lib/core/delayed/release-plan.ts';
 import { idOf, streamName } from '../../support/batches.ts';
 
@@ -38,7 +38,7 @@ describe('a release', () => {
     });
   });
 
-  test('L5: takes at most RELEASED_MAX messages, and reads no further', () => {
+  test('L5: takes at most COPIES_MAX messages, and reads no further', () => {
     let read = 0;
     function* endless() {
       for (;;) {
@@ -46,8 +46,8 @@ describe('a release', () => {
         yield to([1]);
       }
     }
-    expect(planRelease(endless()).count).toBe(RELEASED_MAX);
-    expect(read).toBe(RELEASED_MAX + 1);
+    expect(planRelease(endless()).count).toBe(COPIES_MAX);
+    expect(read).toBe(COPIES_MAX + 1);
   });
 
   test("L5: ends before a stream's batch would exceed the publish limit", () => {

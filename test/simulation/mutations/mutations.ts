@@ -1,5 +1,6 @@
 /** Each mutation breaks a condition or an ordering of the storage protocol. The simulation must detect all of them. */
 
+import { BULK_MUTATIONS } from './bulk-mutations.ts';
 import { COLLECTION_MUTATIONS } from './collection-mutations.ts';
 import { COMMIT_MUTATIONS } from './commit-mutations.ts';
 import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
@@ -69,6 +70,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...CONSUMER_MUTATIONS,
   ...ROUTING_MUTATIONS,
   ...DELAY_MUTATIONS,
+  ...BULK_MUTATIONS,
   ...SCHEDULE_MUTATIONS,
   ...FAN_OUT_MUTATIONS,
   ...RETURN_MUTATIONS,

@@ -167,8 +167,8 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/delayed/release-delayed.ts',
-        find: 'if (await this.#missesPredecessor(listed)) return;',
+        file: 'lib/aws/delayed/choose-plan.ts',
+        find: 'if (await missesPredecessor(context, listed)) return undefined;',
         replace: '',
       },
     ],

@@ -52,7 +52,7 @@ export class Oracle {
   readonly removals = new Set<StreamId>();
   readonly trims: TrimCall[] = [];
   readonly requests = new RequestOrder();
-  readonly held = new HeldLedger(this.stored);
+  readonly held = new HeldLedger(this.stored, () => this.commits.hasPending);
   /** The true time. */
   readonly #nowMs: () => number;
   readonly #created = new Set<StreamId>();

@@ -72,7 +72,7 @@ export async function holdNamed(stage: Stage): Promise<void> {
   }
 }
 
-function requestOf(
+export function requestOf(
   stage: Stage,
   stream: Request['stream'],
   wanted: { readonly count?: number; readonly share?: number } = {},
@@ -94,8 +94,7 @@ function newHeldId(stage: Stage, delayMsEnd = DELAY_MS_END) {
   return delayedId(dueMs, stage.newNumber().toString(16).padStart(32, '0'));
 }
 
-export async function cancelHeld(stage: Stage): Promise<void> {
-  const there = stage.oracle.held.there();
+export async function cancelHeld(stage: Stage, there = stage.oracle.held.there()): Promise<void> {
   const fate = there[stage.chance.below(Math.max(there.length, 1))];
   if (fate === undefined) return;
   fate.mayBeCancelled = true;

@@ -88,7 +88,11 @@ function weather(percent: number): Faults {
 }
 
 /** Creates most streams up front. The others are created by a publish or a client. */
-async function begin(world: World, options: ClusterOptions, scenario: Scenario): Promise<Stage> {
+export async function begin(
+  world: World,
+  options: ClusterOptions,
+  scenario: Scenario,
+): Promise<Stage> {
   const { settings = someSettings, upgradeMsEnd, autoExpress, hasDrafts, isThrottled } = scenario;
   const stage = new Stage(world, {
     ...options,

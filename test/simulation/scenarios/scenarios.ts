@@ -12,6 +12,7 @@ import { RETURN_SCENARIOS } from '../delivery/return-scenario.ts';
 import { STORM } from '../faults.ts';
 import { MQTT_SCENARIOS } from '../mqtt/mqtt-scenarios.ts';
 import { PUSH_SCENARIOS } from '../push/push-scenarios.ts';
+import { BULK_SCENARIOS } from './bulk-scenarios.ts';
 import {
   changeLimits,
   changeSettings,
@@ -220,6 +221,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...ROUTING_SCENARIOS,
   ...VALUE_SCENARIOS,
   ...DELAY_SCENARIOS,
+  ...BULK_SCENARIOS,
   WAKE_SCENARIO,
   SCHEDULE_SCENARIO,
   FAN_OUT_SCENARIO,

@@ -48,7 +48,7 @@ export function createService(
   const layout = {
     ...UNSHARED_LAYOUT,
     writable: async (needed) =>
-      (needed < LAYOUT_OF.drafts || hasDrafts === true) &&
+      (needed !== LAYOUT_OF.drafts || hasDrafts === true) &&
       (needed < LAYOUT_OF.idempotency || upgradeMs() < 0 || clock.nowMs() >= upgradeMs()),
   };
   const throttledMs = (only?: 'read') =>

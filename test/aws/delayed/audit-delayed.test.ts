@@ -1,0 +1,32 @@
+/** The audit of a shard's bookkeeping. */
+import { expect, test } from 'vitest';
+import { auditDelayed } from '../../../lib/aws/maintenance/audit-delayed.ts';
+import { cutoffKey, wakeFlagKey } from '../../../lib/aws/shared/table-key.ts';
+import { range } from '../../support/read/read-steps.ts';
+import { openShard } from './shard-steps.ts';
+
+const damage = (key, name) => (table) =>
+  table.update({ key, update: `SET #${name} = :list`, values: { ':list': { L: [] } } }, 'repair');
+
+test.for([
+  ['a damaged cutoff', damage(cutoffKey(0, 7), 'z'), /^delay shard "0": its record is damaged/],
+  ['a damaged wake flag', damage(wakeFlagKey(0), 'w'), /^delay shard "0": its record is damaged/],
+  [
+    'a missing pointer',
+    (table, head) => table.deleteMany([{ k: 'M0', s: head }]),
+    /for "a" are not scheduled/,
+  ],
+])('L5: the audit reports %s', async ([, change, finding]) => {
+  const shard = await openShard({ wakeDeliverer: async () => {} });
+  const ids = await shard.delay('a', range(0, 100));
+  await shard.releaseAfter(49);
+  const findings = [];
+  const audit = () =>
+    auditDelayed(shard, { found: ({ what }) => findings.push(what) }, new AbortController().signal);
+  await audit();
+
+  await change(shard.table, ids[50]);
+  await audit();
+
+  expect(findings).toEqual([expect.stringMatching(finding)]);
+});

@@ -1,0 +1,86 @@
+/** Cancellations beside a release, and beside each other (PROTOCOL R12d). */
+import { expect, test } from 'vitest';
+import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { createFleet } from '../../bench/simulated-aws/fleet.ts';
+import { bodiesIn } from '../../contract/delayed/timer-steps.ts';
+import { interceptTable } from '../../simulation/scenarios/intercept.ts';
+import { batchOf } from '../../support/batches.ts';
+import { range } from '../../support/read/read-steps.ts';
+import { layoutOf, openShard } from './shard-steps.ts';
+
+const isPlan = ({ method, args }) => method === 'update' && args[0].values?.[':sendings'];
+
+/** A process that runs `work` before each of its requests that match. */
+function before(shard, matches, work) {
+  const interceptor = async (call, send) => {
+    if (matches(call)) await work();
+    return await send();
+  };
+  return shard.another({ table: (table) => interceptTable(table, interceptor) });
+}
+
+test.for(
+  [1, 100].flatMap((count) => [
+    { count, layout: 12, dueMs: 1_011, writes: 1 },
+    { count, layout: 12, dueMs: 10, writes: 2 },
+    { count, layout: 11, dueMs: 1_011, writes: 2 },
+  ]),
+)(
+  'L10 L19: in layout $layout, cancelling one of $count due at $dueMs makes a release at 10 write $writes plans',
+  async ({ count, layout, dueMs, writes }) => {
+    const shard = await openShard({ layout: layoutOf(layout) });
+    await shard.delay('a', [1]);
+    const ids = await shard.delay('b', Array(count).fill(dueMs));
+    const results = [];
+    const cancel = async () => results.push(await shard.timers.cancel(ids[count >> 1]));
+
+    await shard.releaseAfter(10, before(shard, isPlan, cancel));
+    await shard.releaseAfter(2_000);
+
+    expect(results).toEqual([true, false].slice(0, writes));
+    expect(await bodiesIn(shard, 'b')).toHaveLength(count - 1);
+  },
+);
+
+test('L5 L10: a cancellation in one bulk keeps no other bulk of the plan from advancing', async () => {
+  const shard = await openShard();
+  const late = [];
+  for (const _ of range(0, 5))
+    late.push((await shard.delay('a', [...Array(99).fill(1), 9_000])).at(-1));
+  const cancel = () => shard.timers.cancel(late[1]);
+
+  await shard.releaseAfter(
+    1,
+    before(shard, ({ method }) => method === 'transact', cancel),
+  );
+
+  expect(await bodiesIn(shard, 'a')).toHaveLength(495);
+  expect(await shard.timers.count()).toBe(4);
+});
+
+test('L10: concurrent cancellations in one bulk pause between their attempts', async () => {
+  const fleet = createFleet(1);
+  const count = 40;
+  const delayed = range(0, count).map((index) => ({
+    index,
+    field: 'delay_ms',
+    delay: { kind: 'after', ms: 1e9 },
+  }));
+  const batch = batchOf(...Array(count).fill('m'));
+  const { held } = await publishMessages(fleet.setUp, {
+    stream: 's',
+    create: true,
+    batch,
+    delayed,
+  });
+  let attempts = 0;
+  const table = interceptTable(fleet.slow.table, ({ method }, send) => {
+    if (method === 'transact') attempts++;
+    return send();
+  });
+  const cancel = ({ id }) => fleet.instance({ ...fleet.slow, table }).timers.cancel(id);
+
+  expect(await fleet.run(Promise.all(held.map(cancel)))).toEqual(Array(count).fill(true));
+  // Pauses that double separate the writers in a logarithmic number of attempts.
+  expect(attempts / count).toBeLessThan(Math.log2(count));
+});

@@ -1,0 +1,157 @@
+/** Breaks bulks, their ranges in a plan, and the cutoff (PROTOCOL R12b, R12d, R12e). */
+import type { Mutation } from './mutation.ts';
+
+const BULK = 'lib/aws/delayed/bulk-item.ts';
+const CHOOSE = 'lib/aws/delayed/choose-plan.ts';
+const CUTOFF = 'lib/aws/delayed/cutoff-item.ts';
+const EXECUTE = 'lib/aws/delayed/execute-plan.ts';
+const LIST = 'lib/aws/delayed/list-due.ts';
+const SHARD = 'lib/aws/delayed/shard-item.ts';
+
+export const BULK_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'cutoff-not-raised',
+    what: 'lists due messages without raising the cutoff',
+    scenario: 'cancelling-late',
+    seedsMax: 1_000,
+    patches: [{ file: CHOOSE, find: 'if (nowMs > this.#cutoffMs)', replace: 'if (false)' }],
+  },
+  {
+    name: 'cutoff-raised-late',
+    what: 'raises the cutoff only once it knows of the upgrade',
+    scenario: 'delaying-in-upgrade',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: CHOOSE,
+        find: 'if (nowMs > this.#cutoffMs)',
+        replace:
+          'if (nowMs > this.#cutoffMs && (await context.layout.writable(LAYOUT_OF.delayCutoffs)))',
+      },
+    ],
+  },
+  {
+    name: 'cutoff-not-awaited',
+    what: 'lists a message whose cancellation by the cutoff has not committed',
+    scenario: 'cancelling-late',
+    seedsMax: 1_000,
+    patches: [{ file: CUTOFF, find: 'await awaitTracked(context, item);', replace: '' }],
+  },
+  {
+    name: 'cutoff-copy-skipped',
+    what: 'raises only some copies of the cutoff',
+    scenario: 'cancelling-late',
+    seedsMax: 1_000,
+    patches: [
+      { file: CUTOFF, find: 'cutoffKeys(shard).map(', replace: 'cutoffKeys(shard).slice(1).map(' },
+    ],
+  },
+  {
+    name: 'cutoff-lowered',
+    what: 'lets a slow clock lower the cutoff',
+    scenario: 'cancelling-late',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: CUTOFF,
+        find: "condition: IS_BELOW_ID, values }; const { item } = await context.table.update(raise, 'monotonic');",
+        replace: "values }; const { item } = await context.table.update(raise, 'hint');",
+      },
+    ],
+  },
+  {
+    name: 'cancel-in-range',
+    what: 'cancels a message that an open plan covers without naming it',
+    scenario: 'cancelling-late',
+    seedsMax: 1_000,
+    patches: [{ file: SHARD, find: '#l >= :text', replace: '#l = :text' }],
+  },
+  {
+    name: 'range-uncounted',
+    what: 'takes the named messages of a plan for all of them',
+    scenario: 'delaying-bulks',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: EXECUTE,
+        find: 'timers.length < plan.count',
+        replace: 'timers.length < plan.ids.length',
+      },
+    ],
+  },
+  {
+    name: 'range-outlives-plan',
+    what: 'keeps the count of a plan for the next one',
+    scenario: 'delaying-bulks',
+    seedsMax: 1_000,
+    patches: [{ file: SHARD, find: "#f, #l, #m'", replace: "#f'" }],
+  },
+  {
+    name: 'range-removes-all',
+    what: 'removes the later messages of a bulk with the released ones',
+    scenario: 'delaying-bulks',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: EXECUTE,
+        find: '(index) => index.through(lastIdOf(plan))',
+        replace: "(index) => index.through('g')",
+      },
+    ],
+  },
+  {
+    name: 'bulk-overwritten',
+    what: 'advances a bulk that has changed since it was read',
+    scenario: 'cancelling-late',
+    seedsMax: 1_000,
+    patches: [
+      { file: BULK, find: "'#p = :read'", replace: "'#p = :read OR attribute_exists(#k)'" },
+    ],
+  },
+  {
+    name: 'bulk-half-advanced',
+    what: 'advances only half of its bulks after a conflict',
+    scenario: 'cancelling-late',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: 'lib/aws/delayed/remove-from-bulks.ts',
+        find: 'return await removeReleased(context, keys.slice(middle), removal);',
+        replace: 'return;',
+      },
+    ],
+  },
+  {
+    name: 'listed-past-unread',
+    what: 'takes messages of a bulk that sort after an item that it left out',
+    scenario: 'delaying-bulks',
+    seedsMax: 1_000,
+    patches: [{ file: LIST, find: 'end: excess.id', replace: 'end: list.end' }],
+  },
+  {
+    name: 'round-skips-only-bulks',
+    what: 'releases the single messages of a target whose bulks it skips',
+    scenario: 'delaying-bulks',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: LIST,
+        find: "({ targetId = '' }) => !served.has(targetId)",
+        replace: '({ targetId, timer }) => timer || !served.has(targetId)',
+      },
+    ],
+  },
+  {
+    name: 'bulks-not-repaired',
+    what: 'leaves a partly restored bulk without its pointer',
+    scenario: 'restoring-delays',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: 'lib/aws/restore/repair-table.ts',
+        find: 'yield* repairBulks(',
+        replace: 'repairBulks(',
+      },
+    ],
+  },
+];
