@@ -133,7 +133,11 @@ export function culprit(error: ClientError, count: number): number | undefined {
 }
 
 /** Warnings of messages that were skipped as duplicates and may never have been stored (SPEC D14). */
-const SKIPPED_CODES = ['publishing_id_out_of_order', 'delayed_duplicate'];
+const SKIPPED_CODES = [
+  'publishing_id_out_of_order',
+  'delayed_duplicate',
+  'delayed_original_not_found',
+];
 
 /** Reports skipped messages each time, and any other cause once, because every publish would repeat it. */
 export function reportPublishWarnings(response: unknown, warn: Warn | undefined): void {

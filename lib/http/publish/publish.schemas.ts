@@ -7,6 +7,7 @@ import {
   EVICTS_EARLY_CODE,
   evictionAdvice,
 } from '../../core/log/deduplication-warnings.ts';
+import { formatDuration } from '../../core/log/duration.ts';
 import { MESSAGES_PER_REQUEST_MAX } from '../../core/log/limits.ts';
 import type { DelayedReceipt } from '../../services/delayed/already-held.ts';
 import type { BuiltBatch } from '../../services/publish/batch-builder.ts';
@@ -146,6 +147,7 @@ export function serializeReceipts(held: readonly DelayedReceipt[]) {
 export function warnSkipped(warnings: Warnings, outcomes: readonly Outcome[]): void {
   if (outcomes.some(({ published }) => published?.hasDelayedDuplicate))
     warnDelayedDuplicate(warnings);
+  if (outcomes.some(({ published }) => published?.lacksOriginal)) warnOfMissingOriginal(warnings);
   const most = outcomes.reduce(
     (max, { published }) => Math.max(max, published?.outOfOrder ?? 0),
     0,
@@ -187,6 +189,24 @@ export function warnDelayedDuplicate(warnings: Warnings): void {
     'delayed_duplicate',
     'messages',
     'a delayed message was dropped as a duplicate, even if the earlier one was cancelled; to move or replace a reminder, use schedules: PUT /v1/schedules/{name}',
+  );
+}
+
+/** A repeat whose first message is known to be waiting is an ordinary retry (SPEC L31). */
+function warnOfMissingOriginal(warnings: Warnings): void {
+  warnings.add(
+    'delayed_original_not_found',
+    'idempotency_key',
+    'a delayed message is a duplicate, so nothing new was scheduled for it. The first one may be waiting, delivered or cancelled. To send a correction, cancel the first if it is waiting, and use a new idempotency key, such as v2-1042 for 1042, and a new deduplication value if it has one',
+  );
+}
+
+export function warnOfQueueExpiry(warnings: Warnings, { outlastedExpiresMs }: PublishResult): void {
+  if (outlastedExpiresMs === undefined) return;
+  warnings.add(
+    'delay_exceeds_expires',
+    'expires',
+    `a message is delayed for longer than the queue's expires of ${formatDuration(outlastedExpiresMs)}. If the queue has no consumer or push target for that long, it is deleted and its delayed messages are dropped; raise or remove expires`,
   );
 }
 

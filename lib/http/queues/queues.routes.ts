@@ -46,6 +46,7 @@ import {
   publishResult,
   serializePublish,
   warnOfDeduplication,
+  warnOfQueueExpiry,
   warnSkipped,
 } from '../publish/publish.schemas.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
@@ -247,6 +248,7 @@ export const queueRoutes: readonly Route[] = [
         });
         const outcomes = [{ published }];
         warnSkipped(request.warnings, outcomes);
+        warnOfQueueExpiry(request.warnings, published);
         warnOfDeduplication(request.warnings, built, { outcomes });
         return serializePublish(published);
       }),

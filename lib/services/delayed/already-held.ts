@@ -24,6 +24,13 @@ export interface DelayedReceipt {
   readonly id: DelayedId;
 }
 
+export interface Originals {
+  /** The waiting messages whose idempotency keys a request repeats (SPEC M11). */
+  readonly alreadyHeld?: readonly DelayedReceipt[];
+  /** A repeat that is not yet due has no entry there (SPEC L31). */
+  readonly lacksOriginal?: boolean;
+}
+
 /** Repeats that have the same due time, and were first published together. */
 interface Search {
   readonly firstMs: number;
@@ -36,13 +43,15 @@ export async function findAlreadyHeld(
   components: Components,
   append: Append,
   duplicates: readonly number[],
-): Promise<readonly DelayedReceipt[]> {
-  const { delays = [], idempotency } = append;
+): Promise<Originals> {
+  const { delays = [], idempotency, timeMs } = append;
   const skipped = new Set(duplicates);
   const repeats = delays.filter(({ index }) => skipped.has(index) && hasKey(idempotency, index));
-  return repeats.length === 0
-    ? []
-    : await findOriginals(components, append, repeats).catch(afterWrite);
+  if (repeats.length === 0) return { alreadyHeld: [] };
+  const alreadyHeld = await findOriginals(components, append, repeats).catch(afterWrite);
+  const found = new Set(alreadyHeld.map(({ index }) => index));
+  const lacksOriginal = repeats.some(({ index, id }) => !found.has(index) && dueMsOf(id) > timeMs);
+  return { alreadyHeld, lacksOriginal };
 }
 
 async function findOriginals(

@@ -20,7 +20,7 @@ import { publicKind } from '../../core/queues/queue.ts';
 import type { Batch } from '../../ports/log-store.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
-import { type DelayedReceipt, findAlreadyHeld } from '../delayed/already-held.ts';
+import { type DelayedReceipt, findAlreadyHeld, type Originals } from '../delayed/already-held.ts';
 import { type DelayedBatch, type DueAt, delayMessages } from '../delayed/delay-messages.ts';
 import {
   notifyDelayed,
@@ -146,13 +146,13 @@ async function send(
       return await sendInHalves(components, sending, options);
     const request = { stream: target.stream, ...(own && { publisher: own }) };
     const duplicates = outcome.kind === 'reject' ? undefined : outcome.byValue;
-    const alreadyHeld = duplicates && (await findAlreadyHeld(components, append, duplicates));
+    const originals = duplicates && (await findAlreadyHeld(components, append, duplicates));
     const result = destinationOutcome(outcome, {
       request,
       delays,
       idempotency,
       sending,
-      alreadyHeld,
+      originals,
     });
     if (!('published' in result)) return result;
     notifyDelayed(components, result.published);
@@ -277,12 +277,12 @@ interface Sent {
   readonly delays: readonly Delay[];
   readonly idempotency: Idempotency | undefined;
   readonly sending: DestinationBatch;
-  readonly alreadyHeld: readonly DelayedReceipt[] | undefined;
+  readonly originals: Originals | undefined;
 }
 
 function destinationOutcome(
   outcome: CommitOutcome,
-  { request, delays, idempotency, sending, alreadyHeld = [] }: Sent,
+  { request, delays, idempotency, sending, originals }: Sent,
 ): DestinationOutcome {
   if (outcome.kind !== 'reject') {
     const published = publishResultOf(outcome, delays, idempotency);
@@ -293,9 +293,9 @@ function destinationOutcome(
     });
     const receipts = {
       held: published.held.map(inRequest),
-      alreadyHeld: alreadyHeld.map(inRequest),
+      alreadyHeld: originals?.alreadyHeld?.map(inRequest) ?? [],
     };
-    return { kind: outcome.kind, published: { ...published, ...receipts } };
+    return { kind: outcome.kind, published: { ...published, ...originals, ...receipts } };
   }
   if (outcome.code === 'stream_not_found') return { kind: 'gone' };
   if (outcome.code === 'record_changed') return { kind: 'changed' };
