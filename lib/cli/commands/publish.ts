@@ -7,6 +7,8 @@ import { Option } from 'commander';
 import type { Client } from '../../client/connect.ts';
 import { HELD_PER_REQUEST_MAX } from '../../client/message-lines.ts';
 import type { OutgoingMessage } from '../../client/outgoing-message.ts';
+import { quote } from '../../core/quote.ts';
+import { isTimeZone } from '../../core/schedules/cron.ts';
 import { asFields } from '../../wire/fields.ts';
 import { jsonValueEnd } from '../../wire/json-grammar.ts';
 import {
@@ -15,9 +17,12 @@ import {
   MESSAGE_BYTES_MAX,
   MESSAGES_PER_REQUEST_MAX,
 } from '../../wire/request-limits.ts';
+import { type BodyLine, fullBatches } from '../input/full-batches.ts';
 import { syntaxError, tooLarge } from '../input/json-records.ts';
 import { firstCharacter, looksLikeJson, withoutBom } from '../input/lines.ts';
+import { PastTimes } from '../input/past-times.ts';
 import { idempotencyKeyOf, isIdempotencyKey, keyOf, printedMessage } from '../input/records.ts';
+import { rowTime } from '../input/row-time.ts';
 import { SharedKeys } from '../input/shared-keys.ts';
 import {
   type Format,
@@ -40,6 +45,8 @@ import type { Context } from '../shared/context.ts';
 import { type Line, LineError, type Send, type Totals, Upload } from '../shared/upload.ts';
 
 const BAR_WIDTH = 24;
+/** A table stores 100 or more delayed messages of a request as a bulk, whatever their times (SPEC L20). */
+const BULK_ROWS = 1_000;
 
 interface Options {
   readonly target: string;
@@ -60,6 +67,8 @@ interface Options {
   readonly contentType?: string;
   readonly delay?: number;
   readonly deliverAt?: number | string;
+  readonly deliverAtField?: string;
+  readonly timezone?: string;
   readonly publisher?: string;
 }
 
@@ -95,6 +104,7 @@ export function addPublish(program: Command, context: Context): void {
         'publish cars --file cars.json --format records --key-field maker.name',
         'publish sales --file sales.csv --format csv --numbers amount',
         'publish orders --file orders.csv --format csv --idempotency-key-field id',
+        'publish mail --file mail.csv --format csv --idempotency-key-field id --deliver-at-field send_at --timezone Europe/Berlin',
         'publish logs < app.log',
         'publish events --exchange --routing-key order.paid hello',
       ),
@@ -105,6 +115,7 @@ export function addPublish(program: Command, context: Context): void {
       const options = { target, ...flags, format: formatOf(flags) };
       if (isArguments && /^(?:records|csv|tsv)$/.test(options.format))
         throw new UsageError(`--format ${options.format} reads --file or standard input`);
+      checkTimezone(options);
       checkIdempotencyKey(
         options,
         isArguments ? messages.length === 1 : isOneMessage(options.format),
@@ -137,6 +148,13 @@ function withMessageOptions(command: Command): Command {
         .argParser(numberOrText)
         .conflicts('delay'),
     )
+    .addOption(
+      new Option(
+        '--deliver-at-field <path>',
+        'take each delivery time from this column or JSON field',
+      ).conflicts(['delay', 'deliverAt']),
+    )
+    .option('--timezone <name>', 'for times in that field without a zone, such as Europe/Berlin')
     .option('--priority <number>', 'the priority in a priority queue', integer)
     .option('--expiration <duration>', 'how long a message may wait in a queue', milliseconds);
 }
@@ -162,25 +180,54 @@ function checkIdempotencyKey({ idempotencyKey: key }: Options, isSingle: boolean
     );
 }
 
+function checkTimezone({ timezone, deliverAtField }: Options): void {
+  if (timezone === undefined) return;
+  if (deliverAtField === undefined)
+    throw new UsageError(
+      '--timezone needs --deliver-at-field; with --deliver-at, end the time with an offset such as +01:00',
+    );
+  if (!isTimeZone(timezone))
+    throw new UsageError(
+      `--timezone must be an IANA name such as Europe/Berlin, not ${quote(timezone)}`,
+    );
+}
+
 function hasKeys({ idempotencyKey, idempotencyKeyField }: Options): boolean {
   return (idempotencyKey ?? idempotencyKeyField) !== undefined;
 }
 
 function batchMax(options: Options): number {
   if (options.delay !== undefined || options.deliverAt !== undefined) return HELD_PER_REQUEST_MAX;
-  return hasKeys(options) ? KEYS_PER_REQUEST_MAX : MESSAGES_PER_REQUEST_MAX;
+  if (hasKeys(options)) return KEYS_PER_REQUEST_MAX;
+  // Each partition forms its own bulk from its share of a request.
+  const isOneBulk = options.deliverAtField !== undefined && !options.superStream;
+  return isOneBulk ? BULK_ROWS : MESSAGES_PER_REQUEST_MAX;
+}
+
+function uploadOf(client: Client, options: Options, pastTimes: PastTimes): Upload {
+  const send = sender(client, options);
+  const hasRowTimes = options.deliverAtField !== undefined;
+  return new Upload(hasRowTimes ? pastTimes.counting(send) : send, batchMax(options));
+}
+
+function requests(input: Input, options: Options, sharedKeys: SharedKeys): AsyncGenerator<Line[]> {
+  const reads = batches(input, options, sharedKeys);
+  if (options.deliverAtField === undefined) return reads;
+  return fullBatches(reads, { countMax: batchMax(options), isLive: input.progress === undefined });
 }
 
 async function publish(context: Context, options: Options, input: Input): Promise<void> {
-  const upload = new Upload(sender(context.client, options), batchMax(options));
+  const pastTimes = new PastTimes();
+  const upload = uploadOf(context.client, options, pastTimes);
   const { stderr } = context.host;
   const status = (text: string) => stderr.isTTY && stderr.write(`\r\x1b[K${text}`);
-  const sharedKeys = new SharedKeys(input.unit, (message) => {
+  const warn = (message: string) => {
     status('');
     context.warn(`warning: ${message}`);
-  });
+  };
+  const sharedKeys = new SharedKeys(input.unit, warn);
   try {
-    for await (const batch of batches(input, options, sharedKeys)) {
+    for await (const batch of requests(input, options, sharedKeys)) {
       await upload.send(batch);
       status(`${bar(input.progress?.())}${summary(upload.totals)} `);
     }
@@ -196,7 +243,9 @@ async function publish(context: Context, options: Options, input: Input): Promis
     throw failure(error, upload, { ...options, ...input });
   } finally {
     status('');
+    input.close?.();
     sharedKeys.finish();
+    pastTimes.report(input.unit, warn);
   }
   await context.print(upload.totals, summary(upload.totals));
   if (upload.totals.unrouted > 0)
@@ -221,10 +270,10 @@ async function* batches(
   { bodies, unit }: Input,
   options: Options,
   sharedKeys: SharedKeys,
-): AsyncGenerator<Line[]> {
+): AsyncGenerator<BodyLine[]> {
   let number = 0;
   for await (const chunk of bodies) {
-    const batch: Line[] = [];
+    const batch: BodyLine[] = [];
     try {
       for (const bytes of chunk) {
         number++;
@@ -252,7 +301,7 @@ function messageOf(
   number: number,
   options: Options,
 ): OutgoingMessage & { readonly body: Buffer } {
-  const { keyField, routingKey, header, delay, deliverAt, publisher } = options;
+  const { keyField, routingKey, header, delay, publisher } = options;
   const { priority, expiration } = options;
   const base = contentOf(record, options.format);
   const properties = {
@@ -264,6 +313,7 @@ function messageOf(
   const { idempotencyKeyField: path } = options;
   const idempotencyKey =
     path === undefined ? options.idempotencyKey : idempotencyKeyOf(base.body, path);
+  const deliverAt = deliverAtOf(base.body, options);
   return {
     ...base,
     ...(options.contentType !== undefined && { contentType: options.contentType }),
@@ -276,6 +326,12 @@ function messageOf(
     ...(deliverAt !== undefined && { deliverAt }),
     ...(publisher !== undefined && { publishingId: number }),
   };
+}
+
+function deliverAtOf(body: Buffer, options: Options): Options['deliverAt'] {
+  const { deliverAt, deliverAtField: path, timezone } = options;
+  if (path === undefined) return deliverAt;
+  return rowTime(keyOf(body, path, '--deliver-at-field') ?? '', { path, timezone }, Date.now());
 }
 
 function contentOf(body: Buffer, format: Format): OutgoingMessage & { readonly body: Buffer } {

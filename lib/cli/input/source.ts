@@ -51,6 +51,8 @@ export interface Input {
   readonly bodies: AsyncIterable<Buffer[]> | Buffer[][];
   /** The share that has been read, if the size is known. */
   progress?(): number;
+  /** Also ends a read that is waiting for a pipe. */
+  close?(): void;
 }
 
 export function withSource(command: Command): Command {
@@ -131,6 +133,7 @@ export function open(context: Context, options: SourceOptions): Input {
   return {
     unit: UNITS[formatOf(options)],
     bodies: options.format ? bodies : advised(bodies, file, warn),
+    close: () => chunks.destroy(),
     ...(stat?.size && { progress: () => source.bytesRead / stat.size }),
   };
 }

@@ -66,6 +66,14 @@ function offsetAt(zone: string, ms: number): number {
   return (sign === '+' ? 1 : -1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
 }
 
+/** When the zone's clocks show a time, in ascending order: never if they skip it, and twice if they repeat it. */
+export function instantsAt(zone: string, wallMs: number): readonly number[] {
+  const offsets = new Set([offsetAt(zone, wallMs - DAY_MS), offsetAt(zone, wallMs + DAY_MS)]);
+  return [...offsets]
+    .filter((offset) => offsetAt(zone, wallMs - offset) === offset)
+    .map((offset) => wallMs - offset);
+}
+
 export interface CronDay {
   readonly baseMs: number;
   /** Ascending, and relative to `baseMs`. */

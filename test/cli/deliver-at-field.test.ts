@@ -1,0 +1,179 @@
+/** `varve publish --deliver-at-field`, on the AWS store in memory. */
+import { PassThrough } from 'node:stream';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { rowTime } from '../../lib/cli/input/row-time.ts';
+import { LARGE_CACHE_VALUES_MAX } from '../../lib/core/log/deduplication.ts';
+import { createApi, START_MS } from '../support/api.ts';
+import { runCli } from '../support/cli.ts';
+import { listHeld, passMs } from '../support/delayed-steps.ts';
+import { createFetchApp } from '../support/http/fetch-app.ts';
+
+const BERLIN = { path: 'at', timezone: 'Europe/Berlin' };
+const KEYED_CSV = '--create --format csv --idempotency-key-field id --timezone Europe/Berlin';
+
+function start() {
+  const api = createApi({ store: 'aws' });
+  const app = createFetchApp(api.http);
+  const sizes: number[] = [];
+  const now = vi.spyOn(Date, 'now').mockImplementation(() => api.clock.nowMs());
+  vi.stubGlobal('fetch', async (input, init) => {
+    const response = await app.fetch(new Request(input, init));
+    if (response.ok) sizes.push((await response.clone().json()).held.length);
+    return response;
+  });
+  onTestFinished(async () => {
+    now.mockRestore();
+    vi.unstubAllGlobals();
+    await api.close();
+  });
+  const publish = (flags, input) => runCli(`publish s --deliver-at-field at ${flags}`, { input });
+  return { api, sizes, publish };
+}
+
+function rows(count: number, wrap = (row) => row): string[] {
+  return Array.from(
+    { length: count },
+    (_, id) => `${JSON.stringify(wrap({ id, at: START_MS + 60_000 + id }))}\n`,
+  );
+}
+
+test.for([
+  ['2027-03-04T09:00:00Z', '2027-03-04T09:00Z'],
+  ['ts:2027-03-04t09:00:00,5-0500', '2027-03-04T14:00:00.500Z'],
+  ['2027-03-04 09:00:00 UTC', '2027-03-04T09:00Z'],
+  ['1800000000000', '2027-01-15T08:00Z'],
+  ['1800000000000.0', '2027-01-15T08:00Z'],
+  [' 2027-03-04  09:00 ', '2027-03-04T08:00Z'],
+  ['2027/7/4 9:00', '2027-07-04T07:00Z'],
+  ['04.03.2027 09:00', '2027-03-04T08:00Z'],
+  ['25/03/2027 09:00', '2027-03-25T08:00Z'],
+  ['3/25/2027, 12:30:00\u202fAM', '2027-03-24T23:30Z'],
+  ['3/3/2027 12:30 pm', '2027-03-03T11:30Z'],
+  ['2027-03-28 01:59', '2027-03-28T00:59Z'],
+  ['2027-03-28 03:00', '2027-03-28T01:00Z'],
+  ['2027-10-31 02:30+01:00', '2027-10-31T01:30Z'],
+  ['2027-10-31 03:00', '2027-10-31T02:00Z'],
+])('L32: in Berlin, %j is %s', ([cell, time]) => {
+  expect(rowTime(cell, BERLIN, START_MS)).toBe(new Date(time).toISOString());
+});
+
+test.for([
+  [' ', 'is empty'],
+  ['999999999999', 'too small'],
+  ['ts:999999999999', 'too small'],
+  ['46450,375', 'too small'],
+  ['-1', 'too small'],
+  ['1.8E+12', 'rounded'],
+  ['1800000000000000000', 'over 10 years'],
+  ['2027-03-04', 'no time of day'],
+  ['3/4/2027 9:00', 'with the day or with the month'],
+  ['3/25/27 9:00', 'four-digit year'],
+  ['#N/A', 'not a date'],
+  ['2027-02-30 09:00', 'not a valid time'],
+  ['2027-03-04 09:00 CST', 'as an offset'],
+  ['2027-03-04 13:00 AM', 'above 12'],
+  ['2027-03-28 02:00', 'does not exist in Europe/Berlin'],
+  ['2027-10-31 02:00', '+02:00 for the first or +01:00 for the second'],
+  ['2027-11-07 01:30', '-02:30 for the first or -03:30', { timezone: 'America/St_Johns' }],
+  ['2027-03-04 09:00', 'add --timezone', { timezone: undefined }],
+])('L33: %j is refused: %s', ([cell, problem, field]) => {
+  expect(() => rowTime(cell, { ...BERLIN, ...field }, START_MS)).toThrow(problem);
+});
+
+test.for([
+  ['--timezone UTC', '--timezone needs --deliver-at-field'],
+  ['--deliver-at-field at --timezone BST', 'IANA name'],
+  ['--deliver-at-field at --delay 1h', 'cannot be used with'],
+  ['--deliver-at-field at --deliver-at 1800000000000', 'cannot be used with'],
+])('L32: %s is a usage error', async ([flags, problem]) => {
+  expect(await runCli(`publish s ${flags}`)).toMatchObject({
+    code: 2,
+    err: expect.stringContaining(problem),
+  });
+});
+
+test.for(['{"at":null}', '{"when":1}', 'text'])('L33: the line %s is not sent', async (line) => {
+  const { sizes, publish } = start();
+
+  expect((await publish('--create', [line])).err).toContain('line 1: --deliver-at-field needs');
+  expect(sizes).toEqual([]);
+});
+
+test('L33: a late bad row stops the run, and the corrected file schedules each row once', async () => {
+  const { api, publish } = start();
+  const good = Array.from({ length: 130 }, (_, id) => `${id};04.03.2027 09:00\r\n`).join('');
+  const file = (time) => [`\ufeffid;at\r\n${good}x;${time}\r\ny;04.03.2027 09:00\r\n;\r\n`];
+
+  const stopped = await publish(KEYED_CSV, file(''));
+  expect(stopped.code).toBe(1);
+  expect(stopped.err).toMatch(/row 132: .* is empty.* 0 stored, 130 delayed, through row 131/);
+  const resumed = await publish(KEYED_CSV, file('04.03.2027 09:00'));
+  expect(resumed.out).toBe('0 stored, 130 duplicates, 2 delayed');
+  expect(resumed.err).not.toContain('warning');
+  const dueTimes = (await listHeld(api, '?limit=1000')).map(({ due }) => due);
+  expect(dueTimes).toEqual(Array(132).fill(Date.parse('2027-03-04T08:00Z')));
+});
+
+test('L31: a file with new times and old keys gets one warning', async () => {
+  const { publish } = start();
+  await publish(KEYED_CSV, ['id,at\n1,2027-03-04 09:00']);
+  const { out, err } = await publish(KEYED_CSV, ['id,at\n1,2027-03-05 09:00']);
+
+  expect(out).toBe('0 stored, 1 duplicates');
+  expect(err.match(/nothing new was scheduled/g)).toHaveLength(1);
+});
+
+test('L34: past times are delivered at once, with one warning', async () => {
+  const { publish } = start();
+  const file = 'id,at\n1,2027-03-04 09:00\n2,2026-03-04 09:00\n3,1985-03-04 09:00';
+  const { code, out, err } = await publish(KEYED_CSV, [file]);
+
+  expect({ code, out }).toEqual({ code: 0, out: '2 stored, 1 delayed' });
+  expect(err.match(/in the past[^;]*/g)).toEqual(['in the past in 2 rows, first in row 3']);
+});
+
+test.for([
+  ['--create', 1_100, [1_000, 100]],
+  ['--create --idempotency-key-field id', 250, [100, 100, 50]],
+])('L35: with %s, %i rows are sent as %j, and all arrive', async ([flags, count, expected]) => {
+  const { api, sizes, publish } = start();
+  await publish(flags, rows(count));
+  await passMs(api, 120_000);
+
+  expect(sizes).toEqual(expected);
+  const { messages } = (await api.call('GET /v1/streams/s/messages?limit=2000')).json();
+  expect(messages.map(({ json }) => json.id)).toEqual([...Array(count).keys()]);
+});
+
+test('L35: requests shrink to the limit of a large deduplication cache', async () => {
+  const { api, sizes, publish } = start();
+  await api.call('PUT /v1/streams/s', {
+    body: { deduplication: { header: 'id', cache_size: 1_000 } },
+  });
+  await publish(
+    '--format messages',
+    rows(250, (json) => ({ json, headers: { id: json.id } })),
+  );
+
+  expect(Math.max(...sizes)).toBeLessThanOrEqual(LARGE_CACHE_VALUES_MAX);
+  expect(await listHeld(api, '?limit=1000')).toHaveLength(250);
+});
+
+test('L35: the partitions of a super stream share a larger request', async () => {
+  const { api, sizes, publish } = start();
+  await api.call('PUT /v1/super-streams/s', { body: { partitions: 4 } });
+  await publish('--super-stream --key-field id', rows(1_100));
+
+  expect(sizes).toEqual([1_100]);
+});
+
+test('L35: a row is sent while its pipe stays open', async () => {
+  const { sizes, publish } = start();
+  const pipe = new PassThrough();
+  const run = publish('--create', pipe);
+  pipe.write(rows(1).join(''));
+
+  await expect.poll(() => sizes, { timeout: 20_000 }).toEqual([1]);
+  pipe.end();
+  expect((await run).out).toBe('0 stored, 1 delayed');
+});
