@@ -19,6 +19,7 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
   --memory MB               of the function that serves the API (${FLAG_DEFAULTS.memory})
   --undelete-days N         how long S3 keeps deleted objects (${FLAG_DEFAULTS['undelete-days']})
   --deliver-hours N         hours a day with a delayed message or expiry due within a minute (${FLAG_DEFAULTS['deliver-hours']})
+  --delayed                 every message is delayed; those of one publish are due together (off)
   --idempotency-keys        every message has an idempotency key (off)
   --idempotency-window DURATION   how long a key is remembered (${FLAG_DEFAULTS['idempotency-window']})
   --deduplication N         every message has a deduplication header, in a cache of this size (off)
@@ -56,6 +57,7 @@ function main(): void {
       memory: flag,
       'undelete-days': flag,
       'deliver-hours': flag,
+      delayed: { type: 'boolean' },
       'idempotency-keys': { type: 'boolean' },
       'idempotency-window': flag,
       deduplication: flag,

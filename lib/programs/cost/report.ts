@@ -62,6 +62,9 @@ function heading(workload: Workload): string {
       (idempotencyWindowMs
         ? `Idempotency keys, kept ${formatDuration(idempotencyWindowMs)}. `
         : '') +
+      (workload.delayed
+        ? 'Every message is delayed; those of one publish are due together. '
+        : '') +
       (cacheSize ? `Deduplication in a cache of ${cacheSize}. ` : '') +
       `Functions of ${workload.memoryMb} MB. Deleted objects stay ${workload.undeleteDays} days.`,
     '',

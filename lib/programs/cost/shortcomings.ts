@@ -10,24 +10,31 @@ import { SECONDS_PER_MONTH, volumeOf } from './volume.ts';
 import { batchMax, type Workload } from './workload.ts';
 
 const BATCHES_WORTH_NAMING = [10, 100, 1_000];
+const DELAYED_PEERS = 'The bills of the other services are for the same messages without a delay.';
 
 export function shortcomings(
   workload: Workload,
   own: Bill,
   peers: readonly Bill[],
 ): readonly string[] {
+  const unpriced = workload.delayed
+    ? 'storage of messages while they wait, cancellations, writes for stored offsets and groups'
+    : 'writes for stored offsets, groups and delayed messages';
   return [
     ...cheaperPeers(own, peers),
     ...internetReaders(workload, own),
     ...batching(workload, own),
     ...singleMessages(workload),
-    ...(isExpress(workload) ? [] : [latency(workload)]),
-    ...busyStream(workload),
+    ...(workload.delayed ? [DELAYED_PEERS] : publishLatency(workload)),
     workload.push
       ? 'The push runner is billed while a target works, unlike an SQS event source mapping. The targets themselves and their retries are not in the bill.'
       : 'Polling adds up to one interval of latency. Long polls and event streams avoid that, but a function is billed while it waits (--long-poll).',
-    'Not in the bill: writes for stored offsets, groups and delayed messages, pages of history (at most two GETs each once packed), transfer out of the region, logs, and any item without a listed price.',
+    `Not in the bill: ${unpriced}, pages of history (at most two GETs each once packed), transfer out of the region, logs, and any item without a listed price.`,
   ];
+}
+
+function publishLatency(workload: Workload): readonly string[] {
+  return [...(isExpress(workload) ? [] : [latency(workload)]), ...busyStream(workload)];
 }
 
 function cheaperPeers(own: Bill, peers: readonly Bill[]): readonly string[] {
@@ -55,6 +62,10 @@ function batching(workload: Workload, own: Bill): readonly string[] {
   const larger = possible.map((batch) => {
     return `${batch} per publish ${formatUsd(varveBill({ ...workload, batch }).usd)}`;
   });
+  if (workload.delayed)
+    return [
+      `Each delayed publish pays for its own table writes. In batches the same messages cost: ${larger.join(', ')}, instead of ${formatUsd(own.usd)}.`,
+    ];
   return [
     `Each publish pays for ${isExpress(workload) ? 'at least three table writes' : 'a PUT, regardless of size'}. In batches the same messages cost: ${larger.join(', ')}, instead of ${formatUsd(own.usd)}. The server batches concurrent publishes automatically (--linger).`,
   ];

@@ -42,6 +42,8 @@ export interface Workload {
   readonly idempotencyWindowMs?: number;
   /** Every message has a deduplication value, in a cache of this size. */
   readonly cacheSize?: number;
+  /** Every message is delayed, and those of one publish are due together. */
+  readonly delayed?: true;
   readonly express?: true;
   readonly autoExpress?: AutoExpress;
   readonly provisioned?: true;
@@ -82,6 +84,7 @@ export type Flags = { readonly [Name in FlagName]?: string | undefined } & {
   readonly 'idempotency-keys'?: boolean | undefined;
   readonly deduplication?: string | undefined;
   readonly queue?: boolean | undefined;
+  readonly delayed?: boolean | undefined;
   readonly express?: boolean | undefined;
   readonly 'auto-express'?: string | undefined;
   readonly 'no-auto-express'?: boolean | undefined;
@@ -133,6 +136,7 @@ function readFlags(flags: Flags): Workload {
     dashboard: flags.dashboard ?? false,
     ...(flags.queue && { queue: true }),
     ...readDeduplication(flags),
+    ...(flags.delayed && { delayed: true }),
     ...(flags.express && { express: true }),
     ...readAutoExpress(flags),
     ...(flags.provisioned && { provisioned: true }),

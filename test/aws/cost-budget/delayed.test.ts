@@ -1,9 +1,11 @@
 /** The cost of delaying, releasing and cancelling messages, and of polling when none is due. */
 import { describe, expect, test } from 'vitest';
 import { type DelayedId, delayedId } from '../../../lib/core/delayed/delayed-id.ts';
+import { acceptanceUnits } from '../../../lib/programs/cost/delayed-usage.ts';
 import { OPERATION_UNITS, type Units } from '../../../lib/programs/cost/operation-units.ts';
 import { planDueMessages } from '../../../lib/services/delayed/release-due.ts';
 import { heldIdOf } from '../../contract/delayed/timer-steps.ts';
+import { tracked } from '../../scripts/cost/workloads.ts';
 import { batchOf, publisherName } from '../../support/batches.ts';
 import { appendTo, type CountedStore, openStream, publishEach } from './counted-store.ts';
 
@@ -134,6 +136,28 @@ test.each([900, 4_000])(
     expect({ writeUnits, puts }).toEqual({
       writeUnits: cancelHeld.writeUnits,
       puts: 0,
+    });
+  },
+);
+
+test.each([
+  [1, 900],
+  [1, 1_024],
+  [9, 900],
+  [9, 1_024],
+  [10, 256],
+  [100, 256],
+  [1_000, 256],
+])(
+  'varve cost --delayed has the writes of accepting %i messages of %i bytes',
+  async (batch, messageBytes) => {
+    const store = await openHolding();
+    const { puts, writeUnits } = await store.costOf(() =>
+      delay(store, ...Array(batch).fill(bodyOf(messageBytes))),
+    );
+    expect(acceptanceUnits({ ...tracked(batch), messageBytes, publishers: 0 })).toMatchObject({
+      puts,
+      writeUnits,
     });
   },
 );
