@@ -41,3 +41,13 @@ test('each monthly price of the cost page is that of its flags', () => {
   for (const [, flags, price] of rows)
     expect(dollars(price), flags).toBe(Math.round(priceOf(flags).monthly));
 });
+
+test('each price of delayed messages is that of its flags', () => {
+  const page = readFileSync('docs/reference/costs.md', 'utf8');
+  const [, shared, table] = /Flags besides `(--delayed.+?)`(.+?)\n\n/s.exec(page);
+  const rows = [...table.matchAll(/`(--.+?)` \| \$(\S+) \|/g)];
+
+  expect(rows).not.toEqual([]);
+  for (const [, flags, price] of rows)
+    expect(dollars(price), flags).toBe(Math.round(priceOf(`${shared} ${flags}`).monthly));
+});
