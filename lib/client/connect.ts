@@ -56,12 +56,13 @@ export type { Claim } from './claim.ts';
 // biome-ignore lint/performance/noBarrelFile: this is the package's entry point.
 export { ClientError } from './client-error.ts';
 export type { ConsumeOptions, Consumer, ConsumerInfo } from './consumer.ts';
-export type { DelayedEntry } from './delayed.ts';
+export type { CancelManyOptions, DelayedEntry, DelayedSelection } from './delayed.ts';
 export type { Binding, Exchange, ExchangeInfo, ExchangeSettings } from './exchange.ts';
 export type { Filter } from './filter.ts';
 export type { DeadSelection, Delivery, ErrorCounts, Group, GroupInfo } from './group.ts';
 export type { FailureSetting, GroupDescription, GroupSettings, KeyLoad } from './group-settings.ts';
 export type { LambdaHandler, LazyWebhookOptions, Webhook, WebhookOptions } from './handlers.ts';
+export type { CancelledDelayed } from './internal/cancel-delayed.ts';
 export type { Message } from './message.ts';
 export { Nack } from './nack.ts';
 export type { OutgoingMessage } from './outgoing-message.ts';

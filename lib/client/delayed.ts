@@ -1,9 +1,21 @@
 /** Lists, inspects and cancels messages that are not due yet. */
 
 import { parseWithMessage } from './exact-json.ts';
+import {
+  type CancelControls,
+  type CancelledDelayed,
+  cancelInParts,
+} from './internal/cancel-delayed.ts';
+import {
+  scanPart,
+  scanParts,
+  searchEarliest,
+  unlessOlderService,
+} from './internal/scan-delayed.ts';
 import { type JsonMembers, Message } from './message.ts';
 import { decodedAnswer, membersOf, recordOf, textOf } from './message-object.ts';
-import { rejectNull } from './options.ts';
+import { apiFields, checkNumbers, rejectNull } from './options.ts';
+import type { DateLike } from './outgoing-delay.ts';
 import type { DeleteOptions, Listing, ListOptions, Resource } from './resource.ts';
 
 /** Set at most one. */
@@ -20,6 +32,31 @@ export interface DelayedEntry extends DelayedTarget {
   readonly bytes: number;
 }
 
+/** Name at most one resource. A range includes its start, and excludes its end. A time is a Date, epoch milliseconds or RFC 3339. */
+export interface DelayedSelection extends DelayedTarget {
+  readonly superStream?: string;
+  readonly acceptedFrom?: number | string | DateLike;
+  readonly acceptedUntil?: number | string | DateLike;
+  readonly dueFrom?: number | string | DateLike;
+  readonly dueUntil?: number | string | DateLike;
+}
+
+export interface DelayedSearch extends DelayedSelection {
+  readonly startAfter?: string;
+  readonly limit: number;
+  /** Ends the search after this many requests. */
+  readonly maxRequests?: number;
+}
+
+/** Name exactly one resource, and either `all` or some ranges. */
+export interface CancelManyOptions extends DelayedSelection, CancelControls {
+  readonly all?: boolean;
+}
+
+/** A list finds its earliest messages first, and then ever more at a time, as far as memory allows. */
+const FIRST_SEARCH = 1_000;
+const SEARCHED_MAX = 256_000;
+
 export class DelayedMessages {
   readonly #resource: Resource;
 
@@ -28,13 +65,77 @@ export class DelayedMessages {
   }
 
   /** In delivery order. */
-  list(options: DelayedTarget & Omit<ListOptions, 'prefix'> = {}): Listing<DelayedEntry> {
-    return this.#resource.list(options, ({ id }) => id);
+  async *list(options: DelayedSelection & Omit<ListOptions, 'prefix'> = {}): Listing<DelayedEntry> {
+    const { limit: _, ...selection } = apiFields(options);
+    let { limit: left = Number.POSITIVE_INFINITY } = options;
+    checkNumbers('limit', left, this.#resource.tools.warn);
+    for (let size = FIRST_SEARCH; left > 0; size = Math.min(16 * size, SEARCHED_MAX)) {
+      const limit = Math.min(left, size);
+      const found = await this.search({ ...selection, limit });
+      yield* found.items;
+      if (found.items.length < limit) return;
+      left -= limit;
+      selection['start_after'] = found.items.at(-1)?.id;
+    }
   }
 
-  async count(target: DelayedTarget = {}): Promise<number> {
-    const query = { ...target, count: true, limit: 1 };
-    return (await this.#resource.call<{ count: number }>('GET', { query })).count;
+  /** The earliest messages, in delivery order. Unless the search is complete, it can have missed earlier ones. */
+  async search({ limit, maxRequests, ...selection }: DelayedSearch): Promise<{
+    readonly items: readonly DelayedEntry[];
+    readonly complete: boolean;
+  }> {
+    // The first page of all messages reads little, however many are pending.
+    const isFirstPage = limit <= FIRST_SEARCH && Object.keys(selection).length === 0;
+    const found = isFirstPage
+      ? undefined
+      : await unlessOlderService(
+          selection,
+          searchEarliest<DelayedEntry>(this.#resource, selection, { limit, maxRequests }),
+        );
+    if (found !== undefined) return found;
+    const items: DelayedEntry[] = [];
+    for await (const entry of this.#resource.list<DelayedEntry>(
+      { ...selection, limit },
+      ({ id }) => id,
+    ))
+      items.push(entry);
+    return { items, complete: true };
+  }
+
+  /** Takes as many requests as it needs. */
+  async count(selection: DelayedSelection = {}): Promise<number> {
+    const sumParts = async (): Promise<number> => {
+      let sum = 0;
+      for await (const { count } of scanParts(this.#resource, () => ({ ...selection })))
+        sum += count;
+      return sum;
+    };
+    const query = { ...selection, count: true, limit: 1 };
+    return (
+      (await unlessOlderService({ ...selection }, sumParts())) ??
+      (await this.#resource.call<{ count: number }>('GET', { query })).count
+    );
+  }
+
+  /** Takes one request. Unless the look is complete, `count` is a lower bound, and the next due time is unknown. */
+  async look(
+    selection: DelayedSelection = {},
+  ): Promise<{ readonly count: number; readonly complete: boolean; readonly next_due?: number }> {
+    const {
+      count,
+      has_more: hasMore,
+      next_due: nextDue,
+    } = await scanPart(this.#resource, selection);
+    return {
+      count,
+      complete: !hasMore,
+      ...(!hasMore && nextDue !== undefined && { next_due: nextDue }),
+    };
+  }
+
+  /** Takes as many requests as it needs, and spares the messages that are accepted after it began. */
+  cancelMany(options: CancelManyOptions): Promise<CancelledDelayed> {
+    return cancelInParts(this.#resource, options);
   }
 
   get(id: string): Promise<DelayedEntry & { readonly message: JsonMembers }> {

@@ -36,3 +36,8 @@ export function describeValue(value: unknown): string {
   if (Array.isArray(value)) return 'an array';
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }
+
+/** Quotes a word of a suggested command. */
+export function shellWord(text: unknown): string {
+  return /^[\w./:@-]+$/.test(`${text}`) ? `${text}` : `'${`${text}`.replaceAll("'", "'\\''")}'`;
+}

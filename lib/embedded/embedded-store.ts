@@ -11,6 +11,7 @@ import { isDiskFull } from '../ports/store-error.ts';
 import type { StoreDependencies, StorePorts } from '../ports/store-ports.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
 import { DelayedTable } from './delayed/delayed-table.ts';
+import { DelayedScanner } from './delayed/scan-delayed.ts';
 import { ExchangeReader } from './exchanges/exchange-reader.ts';
 import { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { FolderUptime } from './maintenance/folder-uptime.ts';
@@ -281,6 +282,7 @@ function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedSto
       smallItems: new SmallItemTable(reading),
       schedules: new ScheduleTable(reading),
       delayed: new DelayedTable(reading),
+      delayedScanner: new DelayedScanner(reading),
       groups: new GroupTable(reading),
       holders: new GroupHolders(reading),
       uptime,

@@ -1,5 +1,6 @@
 /** Implements the store ports on the reader and writer. Caches are invalidated before a write resolves (SPEC P8). */
 
+import type { DelayedId } from '../core/delayed/delayed-id.ts';
 import type { CommitOutcome } from '../core/log/commit-batch.ts';
 import type { Catalog, StreamEntry } from '../ports/catalog.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -16,6 +17,7 @@ import type { Timers } from '../ports/timers.ts';
 import type { OffsetSave, SaveOutcome } from './consumers/consumer-writer.ts';
 import type { DelayedTable } from './delayed/delayed-table.ts';
 import { type ReleaseDependencies, releaseDelayed } from './delayed/release-delayed.ts';
+import { cancelListed, type DelayedScanner } from './delayed/scan-delayed.ts';
 import type { ExchangeReader } from './exchanges/exchange-reader.ts';
 import type { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { createGroups } from './groups/groups.ts';
@@ -37,6 +39,7 @@ export interface StorePortsDependencies extends PushDependencies {
   readonly superStreams: SuperStreamTable;
   readonly keys: IdempotencyKeyTable;
   readonly delayed: DelayedTable;
+  readonly delayedScanner: DelayedScanner;
   readonly schedules: ScheduleTable;
   readonly groups: GroupTable;
   readonly holders: GroupHolders;
@@ -104,7 +107,10 @@ async function committing<Outcomes extends readonly CommitOutcome[] | undefined>
 const ORPHAN_STEPS_MAX = 100;
 
 function timersOf(dependencies: StorePortsDependencies, guard: Guard): Timers {
-  const { delayed, writer } = dependencies;
+  const { delayed, delayedScanner, writer } = dependencies;
+  const scan: Timers['scan'] = (query) => guard.read(() => delayedScanner.scan(query));
+  const cancel = (ids: readonly DelayedId[]): Promise<readonly DelayedId[]> =>
+    guard.write(() => writer.call('cancelDelayed', ids));
   const release: ReleaseDependencies['release'] = (steps, appends, postponed) =>
     committing(dependencies, appends, () =>
       guard.write(() => writer.call('release', steps, appends, postponed)),
@@ -115,7 +121,10 @@ function timersOf(dependencies: StorePortsDependencies, guard: Guard): Timers {
     load: (id) => guard.read(() => delayed.get(id)),
     list: (query) => guard.read(() => delayed.list(query)),
     count: (target) => guard.read(() => delayed.count(target)),
-    cancel: (id) => guard.write(() => writer.call('cancelDelayed', id)),
+    cancel: async (id) => (await cancel([id])).length === 0,
+    scan,
+    cancelSelected: async (query) =>
+      await cancelListed(await scan({ ...query, listed: Number.POSITIVE_INFINITY }), cancel),
     release: async (options) =>
       await releaseDelayed(
         { delayed, release, unreadable, failed: dependencies.releaseFailed },

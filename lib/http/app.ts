@@ -11,6 +11,7 @@ import { parseTraceparent } from '../wire/trace-context.ts';
 import type { PlainRequest } from './body/read-body.ts';
 import { consumerRoutes } from './consumers/consumers.routes.ts';
 import { delayedRoutes } from './delayed/delayed.routes.ts';
+import { selectionRoutes } from './delayed/selection.routes.ts';
 import { bindingRoutes } from './exchanges/bindings.routes.ts';
 import { exchangePublishRoute } from './exchanges/exchange-publish.routes.ts';
 import { exchangeRoutes } from './exchanges/exchanges.routes.ts';
@@ -71,6 +72,7 @@ export const ROUTES: readonly Route[] = [
   superStreamPublishRoute,
   ...superGroupRoutes,
   ...delayedRoutes,
+  ...selectionRoutes,
   ...scheduleRoutes,
   ...policyRoutes,
   ...definitionRoutes,
@@ -208,6 +210,7 @@ function routeRequest(
     timing,
     trace,
     warnings: new Warnings(),
+    audited: {},
     extraHeaders: !(trace || ingress)
       ? cors
       : {

@@ -5,6 +5,7 @@
 
 import type { DelayedId } from '../core/delayed/delayed-id.ts';
 import type { DelayedMessage, DelayTarget } from '../core/delayed/delayed-message.ts';
+import type { DelayedSelection } from '../core/delayed/delayed-selection.ts';
 import type { DropReason, ReleasePlan } from '../core/delayed/release-plan.ts';
 import type { StreamDestination } from '../core/exchanges/route.ts';
 import type { StreamId } from '../core/log/ids.ts';
@@ -27,6 +28,41 @@ export interface DelayedQuery {
   /** Exclusive upper bound: a prefix of an id, above `startAfter`. */
   readonly before?: string | undefined;
   readonly limit: number;
+}
+
+/** Where a scan continues in each unfinished source of its store, in hex digits. Callers see it, so it has no whole id. */
+export type ScanPositions = Readonly<Record<string, string>>;
+
+export interface DelayedScan {
+  readonly selection: DelayedSelection;
+  /** Undefined for the first part. */
+  readonly positions?: ScanPositions | undefined;
+  /**
+   * Lists the messages instead of counting them. If this is finite, the selection must name its targets, and the scan
+   * may omit any message that is not among so many earliest.
+   */
+  readonly listed?: number;
+}
+
+/** Some selected messages of one target. */
+export interface DelayedMatches {
+  readonly target: DelayTarget;
+  readonly count: number;
+  readonly firstId: DelayedId;
+  /** Empty unless they are listed. */
+  readonly messages: readonly DelayedMessage[];
+}
+
+export interface ScannedPart {
+  readonly matches: readonly DelayedMatches[];
+  /** Undefined after the last part. */
+  readonly next: ScanPositions | undefined;
+}
+
+export interface CancelledPart extends Pick<ScannedPart, 'next'> {
+  readonly cancelled: number;
+  /** Selected messages that a release or another cancellation took first. */
+  readonly missed: readonly DelayedId[];
 }
 
 /** Limits a release on a table. */
@@ -96,6 +132,12 @@ export interface Timers {
 
   /** Returns false if the message does not exist or is already being released (SPEC L10). */
   cancel(id: DelayedId): Promise<boolean>;
+
+  /** Does a bounded amount of work. The parts have each message that stays pending once, in no order (SPEC L22). */
+  scan(scan: DelayedScan): Promise<ScannedPart>;
+
+  /** Like `scan`, and cancels the messages of the part (SPEC L23). */
+  cancelSelected(scan: Omit<DelayedScan, 'listed'>): Promise<CancelledPart>;
 
   /** Releases each due message once, until none is left or `signal` aborts. Failures are counted, not thrown. */
   release(options: ReleaseOptions): Promise<ReleaseReport>;

@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
-import { shellWord } from '../../lib/cli/shared/advice.ts';
+import { shellWord } from '../../lib/core/quote.ts';
 import { pythonTool } from './tools.ts';
 
 const VERSION = '1.5.33';

@@ -53,7 +53,7 @@ test.for([
   ['2027-03-28 03:00', '2027-03-28T01:00Z'],
   ['2027-10-31 02:30+01:00', '2027-10-31T01:30Z'],
   ['2027-10-31 03:00', '2027-10-31T02:00Z'],
-])('L32: in Berlin, %j is %s', ([cell, time]) => {
+])('L28: in Berlin, %j is %s', ([cell, time]) => {
   expect(rowTime(cell, BERLIN, START_MS)).toBe(new Date(time).toISOString());
 });
 
@@ -76,7 +76,7 @@ test.for([
   ['2027-10-31 02:00', '+02:00 for the first or +01:00 for the second'],
   ['2027-11-07 01:30', '-02:30 for the first or -03:30', { timezone: 'America/St_Johns' }],
   ['2027-03-04 09:00', 'add --timezone', { timezone: undefined }],
-])('L33: %j is refused: %s', ([cell, problem, field]) => {
+])('L29: %j is refused: %s', ([cell, problem, field]) => {
   expect(() => rowTime(cell, { ...BERLIN, ...field }, START_MS)).toThrow(problem);
 });
 
@@ -85,21 +85,21 @@ test.for([
   ['--deliver-at-field at --timezone BST', 'IANA name'],
   ['--deliver-at-field at --delay 1h', 'cannot be used with'],
   ['--deliver-at-field at --deliver-at 1800000000000', 'cannot be used with'],
-])('L32: %s is a usage error', async ([flags, problem]) => {
+])('L28: %s is a usage error', async ([flags, problem]) => {
   expect(await runCli(`publish s ${flags}`)).toMatchObject({
     code: 2,
     err: expect.stringContaining(problem),
   });
 });
 
-test.for(['{"at":null}', '{"when":1}', 'text'])('L33: the line %s is not sent', async (line) => {
+test.for(['{"at":null}', '{"when":1}', 'text'])('L29: the line %s is not sent', async (line) => {
   const { sizes, publish } = start();
 
   expect((await publish('--create', [line])).err).toContain('line 1: --deliver-at-field needs');
   expect(sizes).toEqual([]);
 });
 
-test('L33: a late bad row stops the run, and the corrected file schedules each row once', async () => {
+test('L29: a late bad row stops the run, and the corrected file schedules each row once', async () => {
   const { api, publish } = start();
   const good = Array.from({ length: 130 }, (_, id) => `${id};04.03.2027 09:00\r\n`).join('');
   const file = (time) => [`\ufeffid;at\r\n${good}x;${time}\r\ny;04.03.2027 09:00\r\n;\r\n`];
@@ -114,7 +114,7 @@ test('L33: a late bad row stops the run, and the corrected file schedules each r
   expect(dueTimes).toEqual(Array(132).fill(Date.parse('2027-03-04T08:00Z')));
 });
 
-test('L31: a file with new times and old keys gets one warning', async () => {
+test('L27: a file with new times and old keys gets one warning', async () => {
   const { publish } = start();
   await publish(KEYED_CSV, ['id,at\n1,2027-03-04 09:00']);
   const { out, err } = await publish(KEYED_CSV, ['id,at\n1,2027-03-05 09:00']);
@@ -123,7 +123,7 @@ test('L31: a file with new times and old keys gets one warning', async () => {
   expect(err.match(/nothing new was scheduled/g)).toHaveLength(1);
 });
 
-test('L34: past times are delivered at once, with one warning', async () => {
+test('L30: past times are delivered at once, with one warning', async () => {
   const { publish } = start();
   const file = 'id,at\n1,2027-03-04 09:00\n2,2026-03-04 09:00\n3,1985-03-04 09:00';
   const { code, out, err } = await publish(KEYED_CSV, [file]);
@@ -135,7 +135,7 @@ test('L34: past times are delivered at once, with one warning', async () => {
 test.for([
   ['--create', 1_100, [1_000, 100]],
   ['--create --idempotency-key-field id', 250, [100, 100, 50]],
-])('L35: with %s, %i rows are sent as %j, and all arrive', async ([flags, count, expected]) => {
+])('L31: with %s, %i rows are sent as %j, and all arrive', async ([flags, count, expected]) => {
   const { api, sizes, publish } = start();
   await publish(flags, rows(count));
   await passMs(api, 120_000);
@@ -145,7 +145,7 @@ test.for([
   expect(messages.map(({ json }) => json.id)).toEqual([...Array(count).keys()]);
 });
 
-test('L35: requests shrink to the limit of a large deduplication cache', async () => {
+test('L31: requests shrink to the limit of a large deduplication cache', async () => {
   const { api, sizes, publish } = start();
   await api.call('PUT /v1/streams/s', {
     body: { deduplication: { header: 'id', cache_size: 1_000 } },
@@ -159,7 +159,7 @@ test('L35: requests shrink to the limit of a large deduplication cache', async (
   expect(await listHeld(api, '?limit=1000')).toHaveLength(250);
 });
 
-test('L35: the partitions of a super stream share a larger request', async () => {
+test('L31: the partitions of a super stream share a larger request', async () => {
   const { api, sizes, publish } = start();
   await api.call('PUT /v1/super-streams/s', { body: { partitions: 4 } });
   await publish('--super-stream --key-field id', rows(1_100));
@@ -167,7 +167,7 @@ test('L35: the partitions of a super stream share a larger request', async () =>
   expect(sizes).toEqual([1_100]);
 });
 
-test('L35: a row is sent while its pipe stays open', async () => {
+test('L31: a row is sent while its pipe stays open', async () => {
   const { sizes, publish } = start();
   const pipe = new PassThrough();
   const run = publish('--create', pipe);

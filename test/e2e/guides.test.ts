@@ -5,6 +5,7 @@ import { dirname, join, matchesGlob } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { IS_FULL } from '../support/full-run.ts';
+import { followMailingGuide } from '../support/mailing-guide.ts';
 import { type ServerProcess, startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { filesAtTop, filesBelow, readSource } from '../tidy/source-files.ts';
@@ -93,6 +94,12 @@ test('each curl command of the README has the effect that its comment states', a
   const [{ timestamp, properties }] = messages;
   expect(timestamp - properties?.ingested_at).toBeGreaterThanOrEqual(5_000);
 });
+
+test(
+  'L23: the guide to delays takes back one mailing, and sends its correction',
+  () => followMailingGuide(server.url, 8_000),
+  180_000,
+);
 
 const programs = guides.flatMap(({ path, examples }) =>
   examples

@@ -1,4 +1,4 @@
-/** A released server never stores a message while it ignores the client's idempotency key. */
+/** The client against released servers, which must never ignore a part of its request. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
@@ -34,3 +34,32 @@ test.for(['cb1d476', '5953e7a', '0df8ad3', '1efb4520'])(
     }
   },
 );
+
+test('L22: the client lists and counts the delayed messages of 0.7.0', { timeout: 60_000 }, async ({
+  skip,
+}) => {
+  if (isUnavailable('4bc39b10')) skip('needs the Git history');
+  using released = unpackRelease('4bc39b10');
+  const entry = join(released.path, 'lib/server.ts');
+  const server = await startServerProcess({ data: join(released.path, 'data'), entry });
+  try {
+    const client = connect({ url: server.url });
+    const { delayed } = client;
+    const { held } = await client
+      .stream('s')
+      .publish(Array(1_100).fill({ text: 'a', delay: '1h' }), { create: true });
+
+    for (const selection of [{}, { stream: 's' }]) {
+      expect(await delayed.count(selection)).toBe(1_100);
+      expect(await Array.fromAsync(delayed.list(selection), ({ id }) => id)).toEqual(
+        held.map(({ id }) => id),
+      );
+    }
+    await expect(delayed.count({ dueFrom: 2e12 })).rejects.toThrow('due_from needs Varve 0.8.0');
+    await expect(delayed.cancelMany({ stream: 's', all: true })).rejects.toThrow(
+      'needs Varve 0.8.0',
+    );
+  } finally {
+    await server.end();
+  }
+});

@@ -27,3 +27,21 @@ test.each([11, 12])(
     await api.close();
   },
 );
+
+test.each([11, 12])(
+  'L23: cancelling everything spares exactly the plan of layout %i',
+  async (layout) => {
+    const fixture = readFixture(new URL(`open-plans/layout-${layout}.json.gz`, import.meta.url));
+    const api = createApi({ store: 'aws', aws: await loadAws(fixture), startMs: fixture.nowMs });
+
+    const response = await api.call('POST /v1/delayed-selection/cancel', {
+      body: { stream: 's', all: true },
+    });
+    await passMs(api, 0);
+    await passMs(api, 5_000);
+
+    expect(response.json()).toMatchObject({ cancelled: 102, delivering: 103 });
+    expect((await api.call('GET /v1/streams/s')).json()).toMatchObject({ next: 103 });
+    await api.close();
+  },
+);

@@ -3,8 +3,9 @@
  * time; j whether JSON bodies were validated.
  */
 import { LRUCache } from 'lru-cache';
+import { assert } from '../../core/assert.ts';
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
-import { type OffsetRuns, runOf, without } from '../../core/groups/offset-runs.ts';
+import { firstOf, type OffsetRuns, runOf, without } from '../../core/groups/offset-runs.ts';
 import {
   DELAYED_ID_BYTES,
   type DelayedRange,
@@ -83,6 +84,12 @@ export class BulkIndex {
   idAt(position: number): DelayedId {
     const start = position * DELAYED_ID_BYTES;
     return this.#ids.toString('hex', start, start + DELAYED_ID_BYTES) as DelayedId;
+  }
+
+  firstIdOf(positions: OffsetRuns): DelayedId {
+    const first = firstOf(positions);
+    assert(first !== undefined, 'no position of the bulk is selected');
+    return this.idAt(first);
   }
 
   recordAt(position: number): DelayedRange {

@@ -2,7 +2,8 @@
  * Removes released or cancelled messages from bulks (PROTOCOL R12b). The transaction is conditional on each state as it
  * was read, so concurrent removals from one bulk conflict and are repeated.
  */
-import { countOf, type OffsetRuns, without } from '../../core/groups/offset-runs.ts';
+import type { DelayedId } from '../../core/delayed/delayed-id.ts';
+import { countOf, NO_OFFSETS, type OffsetRuns, without } from '../../core/groups/offset-runs.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { jittered } from '../shared/jitter.ts';
@@ -22,18 +23,14 @@ const DELETED_BYTES_MAX = 3 * 1024 * 1024;
 export interface Removal {
   /** The positions to remove. */
   select(index: BulkIndex): OffsetRuns;
-  /** The update that tracks the transaction (PROTOCOL R20). */
-  readonly anchor: UpdateRequest;
+  /** The update that tracks the transaction (PROTOCOL R20), given the first id that it removes from its first bulk. */
+  anchor(firstId: DelayedId): UpdateRequest;
   /** Takes over the wait for the deletion of objects. */
   readonly defer?: ((cleanup: Promise<void>) => void) | undefined;
 }
 
-export type RemovalOutcome =
-  | 'removed'
-  /** None of the messages is pending. */
-  | 'absent'
-  /** The anchor's condition failed. */
-  | 'refused';
+/** The positions that were removed from the first bulk, or `refused` if the anchor's condition failed. */
+type RemovalOutcome = OffsetRuns | 'refused';
 
 /** Takes one of the {@link bulkBatches}. A release does not pause, and so gets ahead of cancellations. */
 export async function removeReleased(
@@ -70,7 +67,7 @@ export async function removeCancelled(
   throw tooManyChanges();
 }
 
-function tooManyChanges(): Error {
+export function tooManyChanges(): Error {
   return unavailableError(
     'too many concurrent changes to these delayed messages; retry the request',
   );
@@ -85,18 +82,20 @@ async function tryRemoval(
   const changes = (await loadBulks(context, keys))
     .map((bulk) => ({ bulk, left: without(bulk.pending, select(bulk.index)) }))
     .filter(({ bulk, left }) => countOf(left) < countOf(bulk.pending));
-  if (changes.length === 0) return 'absent';
+  const [first] = changes;
+  if (first === undefined) return NO_OFFSETS;
+  const removed = without(first.bulk.pending, first.left);
   const emptied = changes.filter(({ left }) => left.length === 0).map(({ bulk }) => bulk);
   const deletedBytes = emptied.reduce((sum, { index }) => sum + index.storedBytes, 0);
   if (deletedBytes > DELETED_BYTES_MAX) return 'again';
 
   const steps = changes.flatMap(({ bulk, left }) => advanceSteps(bulk, left));
-  const result = await transactTracked(context, anchor, steps);
+  const result = await transactTracked(context, anchor(first.bulk.index.firstIdOf(removed)), steps);
   if (result.kind === 'conflict') return result.steps[0]?.conditionFailed ? 'refused' : 'again';
   const cleanup = discard(context, emptied);
   if (defer) defer(cleanup);
   else await cleanup;
-  return 'removed';
+  return removed;
 }
 
 /** After a failure an object is still deleted with its target. */

@@ -2,12 +2,14 @@
 import process from 'node:process';
 import { setFlagsFromString } from 'node:v8';
 import { type Command, Option } from 'commander';
+import { delayedNote } from '../../health/delayed.ts';
 import type { DestinationOptions } from '../copy/destination.ts';
 import { destinationContext, type ServiceFlags } from '../copy/destination-service.ts';
 import type { Selection } from '../copy/progress.ts';
 import { type CopyProgress, runCopy } from '../copy/run-copy.ts';
 import { examples, integer, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { look } from '../shared/delayed-look.ts';
 import { endTime, withSelection } from './read.ts';
 
 /** For progress that goes to a log. A terminal gets every page. */
@@ -95,6 +97,12 @@ async function copy(context: Context, options: Options): Promise<void> {
     if (stderr.isTTY) stderr.write('\r\x1b[K');
   }
   await context.print(progress, summary(progress));
+  const delayed = await look(context, { stream: options.source });
+  const note = delayedNote(
+    delayed,
+    `will still arrive in ${options.source}, after this run of the copy`,
+  );
+  if (note) context.warn(note);
 }
 
 function reporter(context: Context): (text: string) => void {

@@ -12,6 +12,7 @@ import type { Group } from '../../client/group.ts';
 import { isLoopback } from '../../client/hosts.ts';
 import type { Push } from '../../client/push.ts';
 import { THROWN_HEADER } from '../../core/push/target.ts';
+import { shellWord } from '../../core/quote.ts';
 import { optional } from '../../health/loading.ts';
 import { originsOf, warnOfRefusedOrigins } from '../dev/cors-origins.ts';
 import { type HandlerArguments, handlersOf } from '../dev/handler-arguments.ts';
@@ -24,7 +25,7 @@ import {
 } from '../dev/plain-output.ts';
 import { applyProject, watchProject } from '../dev/project-definitions.ts';
 import { WatchedHandler } from '../dev/watched-handler.ts';
-import { kindOf, shellWord } from '../shared/advice.ts';
+import { kindOf } from '../shared/advice.ts';
 import { examples, integer, milliseconds, position, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { type Server, startServer } from '../start-server.ts';

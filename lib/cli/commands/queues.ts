@@ -21,6 +21,7 @@ import {
 } from '../shared/arguments.ts';
 import { settingsWithBackoff, withBackoff } from '../shared/backoff.ts';
 import type { Context } from '../shared/context.ts';
+import { confirmRemoval, delayedField } from '../shared/delayed-look.ts';
 import { explainEmptySelection, printErrorCounts } from './groups.ts';
 import { messageLines } from './read.ts';
 import { receive, withReceive } from './receive.ts';
@@ -74,7 +75,10 @@ export function addQueues(program: Command, context: Context): void {
     .command('info <queue>')
     .description('show message counts and settings')
     .action(async (name) => {
-      const info = await queue(name).describe();
+      const info = {
+        ...(await queue(name).describe()),
+        delayed: await delayedField(context, { queue: name }),
+      };
       const { effective_settings, ...rest } = info;
       const settings = Object.fromEntries(
         Object.entries(effective_settings).map(([key, { value }]) => [key, value]),
@@ -161,14 +165,22 @@ function addRemovals(queues: Command, context: Context): void {
   withYes(queues.command('purge <queue>'))
     .description('discard the waiting messages; only delete is sure to erase them')
     .action(async (name, { yes }) => {
-      await context.confirm(`Discard the waiting messages of ${name}?`, yes);
+      await confirmRemoval(context, `Discard the waiting messages of ${name}?`, {
+        of: { queue: name },
+        action: 'purge',
+        yes,
+      });
       await context.print(await context.client.queue(name).purge());
     });
   withYes(deleteCommand(queues))
     .argument('<queue>')
     .description('delete a queue with its messages')
     .action(async (name, { yes, ...options }) => {
-      await context.confirm(`Delete ${name} and its messages?`, yes);
+      await confirmRemoval(context, `Delete ${name} and its messages?`, {
+        of: { queue: name },
+        action: 'deletion',
+        yes,
+      });
       await context.client.queue(name).delete(options);
       await context.print({ deleted: name });
     });

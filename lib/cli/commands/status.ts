@@ -2,9 +2,10 @@
 import type { Command } from 'commander';
 import type { Client, KeyLoad, QueueInfo, StreamInfo } from '../../client/connect.ts';
 import type { GroupOptions } from '../../client/group.ts';
-import { printable } from '../../core/quote.ts';
+import { printable, shellWord } from '../../core/quote.ts';
 import { backlogOf } from '../../health/backlog.ts';
 import { type LaggingConsumers, laggingConsumers } from '../../health/consumers.ts';
+import { type DelayedLook, delayedFigure } from '../../health/delayed.ts';
 import {
   diagnoseCache,
   diagnoseClients,
@@ -20,10 +21,11 @@ import { collect, loadEach, optional } from '../../health/loading.ts';
 import { diagnoseRetries } from '../../health/retried.ts';
 import { deadLetterQueues, partitionOwners } from '../../health/topology.ts';
 import { bytes, plural } from '../../health/units.ts';
-import { shellWord } from '../shared/advice.ts';
+import { serviceFlags } from '../shared/advice.ts';
 import { examples } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { withDeadLetterFlags } from '../shared/dead-letter-flags.ts';
+import { look } from '../shared/delayed-look.ts';
 import { table } from '../shared/format.ts';
 
 const WORST_FIRST = ['held', 'stuck', 'waiting', 'healthy'] as const;
@@ -55,6 +57,7 @@ export function addStatus(program: Command, context: Context): void {
         service,
         identity,
         ...totals,
+        delayed: await look(context, {}),
         work,
         lagging_consumers: consumers,
       };
@@ -75,7 +78,8 @@ export function addStatus(program: Command, context: Context): void {
         const columns = 'name kind state backlog inflight retrying dead members problems'.split(
           ' ',
         );
-        await context.write(`${summary}\n${rows.length > 0 ? `\n${table(rows, columns)}\n` : ''}`);
+        await context.write(`${summary}\n${delayedLine(result.delayed, selection)}`);
+        await context.write(rows.length > 0 ? `\n${table(rows, columns)}\n` : '');
         await context.write(keyTable(work));
         await context.write(consumerTable(consumers));
         await context.write(work.flatMap(adviceLines).join(''));
@@ -83,6 +87,11 @@ export function addStatus(program: Command, context: Context): void {
       }
       if (check) requireProgress(work);
     });
+}
+
+function delayedLine(delayed: DelayedLook, { prefix }: { readonly prefix?: string }): string {
+  if (delayed.count === 0) return '';
+  return `Delayed messages${prefix ? ', under any name' : ''}: ${delayedFigure(delayed)}\n`;
 }
 
 function requireProgress(work: readonly { name: string; state: string }[]): void {
@@ -118,14 +127,12 @@ function holdLines({ name, held }: { name: string; held?: Hold }): string {
   return `\n${lines.map(printable).join('\n')}\n`;
 }
 
-/** Reaches the same service as this command, and repeats no credentials. */
 function groupCommand(
-  { options, address }: Context,
+  context: Context,
   [action, ...flags]: readonly string[],
   names: readonly string[],
 ): string {
-  if (options.url) flags.push('--url', address.url);
-  if (options.sign) flags.push('--sign', options.sign);
+  flags.push(...serviceFlags(context));
   const needsSeparator = names.some((name) => name.startsWith('-'));
   const words = needsSeparator ? [...flags, '--', ...names] : [...names, ...flags];
   return `varve groups ${action} ${words.map(shellWord).join(' ')}`;

@@ -1,4 +1,4 @@
-/** Regroups lines, so that the size of a request does not depend on where a read of the input ended (SPEC L35). */
+/** Regroups lines, so that the size of a request does not depend on where a read of the input ended (SPEC L31). */
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { type Line, LineError } from '../shared/upload.ts';
 

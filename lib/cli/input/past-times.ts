@@ -1,4 +1,4 @@
-/** Counts the accepted rows whose own delivery time had passed, by this machine's clock (SPEC L34). */
+/** Counts the accepted rows whose own delivery time had passed, by this machine's clock (SPEC L30). */
 import type { Send } from '../shared/upload.ts';
 
 export class PastTimes {

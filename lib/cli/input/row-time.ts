@@ -1,4 +1,4 @@
-/** Reads a row's delivery time. A value with no reading, or with several, is an error (SPEC L32, L33). */
+/** Reads a row's delivery time. A value with no reading, or with several, is an error (SPEC L28, L29). */
 import { parseDeliverAt, planDue } from '../../core/delayed/delay.ts';
 import { quote } from '../../core/quote.ts';
 import { instantsAt } from '../../core/schedules/cron.ts';

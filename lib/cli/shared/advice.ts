@@ -2,6 +2,7 @@
 
 import { ClientError } from '../../client/client-error.ts';
 import type { Client } from '../../client/connect.ts';
+import { shellWord } from '../../core/quote.ts';
 import { withoutHttpAdvice } from '../../health/loading.ts';
 import type { Context } from './context.ts';
 
@@ -35,8 +36,12 @@ export function kindOf(client: Client, name: string): Promise<Kind> {
     );
 }
 
-export function shellWord(text: unknown): string {
-  return /^[\w./:@-]+$/.test(`${text}`) ? `${text}` : `'${`${text}`.replaceAll("'", "'\\''")}'`;
+/** Makes a suggested command reach the same service as this one, and repeats no credentials. */
+export function serviceFlags({ options, address }: Context): readonly string[] {
+  return [
+    ...(options.url ? ['--url', address.url] : []),
+    ...(options.sign ? ['--sign', options.sign] : []),
+  ];
 }
 
 export interface Invocation {

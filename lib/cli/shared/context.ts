@@ -131,10 +131,15 @@ export class Context {
     return this.ask(`On ${this.target}: ${question}`, yes);
   }
 
-  /** The question must say where the command acts. Asks only on a terminal, so scripts are never blocked. */
+  /** Only on a terminal, so scripts are never blocked. */
+  asks(yes: boolean | undefined): boolean {
+    return !yes && this.host.stdin.isTTY && this.host.stderr.isTTY;
+  }
+
+  /** The question must say where the command acts. */
   async ask(question: string, yes: boolean | undefined): Promise<void> {
     const { stdin: input, stderr: output } = this.host;
-    if (yes || !input.isTTY || !output.isTTY) return;
+    if (!this.asks(yes)) return;
     const prompt = createInterface({ input, output });
     const reply = await prompt
       .question(`${printable(question)} [y/N] `)

@@ -8,6 +8,7 @@ import { PushCard } from '../groups/push.tsx';
 import { TopKeys } from '../groups/top-keys.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
+import { DelayedSummary } from '../shared/delayed-look.tsx';
 import { PublishTo, Removal } from '../shared/destination-actions.tsx';
 import { Action, Input } from '../shared/forms.tsx';
 import { Await, Fields, Heading, Tabs } from '../shared/layout.tsx';
@@ -57,6 +58,7 @@ export function QueueView({
                 Retained: bytes(info.retained_bytes),
               }}
             />
+            <DelayedSummary kind="queue" name={name} />
             <Tabs
               label="Queue"
               current={link(tab)}

@@ -2,8 +2,10 @@
 
 import type { VNode } from 'preact';
 import type { Binding, Exchange, OutgoingMessage } from '../../client/connect.ts';
+import { FATES } from '../../health/delayed.ts';
 import { Delete, Editor } from '../editing/editor.tsx';
 import { Create } from '../editing/resources.tsx';
+import { DelayedNote } from '../shared/delayed-look.tsx';
 import { time } from '../shared/format.ts';
 import { Action } from '../shared/forms.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
@@ -72,6 +74,7 @@ export function ExchangeView({ name }: { name: string }): VNode {
         {loaded.data && !name.startsWith('amq.') && (
           <Delete name={name} resource={exchange} next={href(['exchanges'])}>
             This deletes the exchange and its bindings. Its destinations keep their messages.
+            <DelayedNote of={{ exchange: name }} fate={FATES.deletion} />
           </Delete>
         )}
       </Heading>

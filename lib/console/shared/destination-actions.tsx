@@ -1,8 +1,10 @@
 /** Publish, purge and delete, for a stream or a queue. */
 
 import type { VNode } from 'preact';
+import { FATES } from '../../health/delayed.ts';
 import { plural } from '../../health/units.ts';
 import { Delete } from '../editing/editor.tsx';
+import { DelayedNote } from './delayed-look.tsx';
 import { time } from './format.ts';
 import { Action, Input } from './forms.tsx';
 import { Card } from './layout.tsx';
@@ -64,6 +66,7 @@ export function Removal({
               ? plural(messages, 'waiting message')
               : `${plural(messages, 'message')}, read or not`}
             , and any that arrive before you confirm.
+            <DelayedNote of={{ [kind]: name }} fate={FATES.purge} />
           </p>
           <p>
             Idempotency keys remain until their window ends. To publish a purged message again,
@@ -72,6 +75,7 @@ export function Removal({
         </Action>
         <Delete name={name} resource={destination} next={href([])}>
           This permanently deletes the {kind}, its messages and the progress of its readers.
+          <DelayedNote of={{ [kind]: name }} fate={FATES.deletion} />
         </Delete>
       </div>
     </Card>

@@ -7,6 +7,7 @@ import { Edit } from '../editing/resources.tsx';
 import { GroupTable, StoppedGroups } from '../groups/group.tsx';
 import { Advice } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
+import { DelayedSummary } from '../shared/delayed-look.tsx';
 import { PublishTo, Removal } from '../shared/destination-actions.tsx';
 import { time } from '../shared/format.ts';
 import { Await, Card, Fields, Heading, Table, Tabs } from '../shared/layout.tsx';
@@ -56,6 +57,7 @@ export function StreamView({
                   }),
                 }}
               />
+              <DelayedSummary kind="stream" name={name} />
               <Tabs
                 label="Stream"
                 current={link(tab)}

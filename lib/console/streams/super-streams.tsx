@@ -2,10 +2,12 @@
 
 import type { VNode } from 'preact';
 import type { SuperStream } from '../../client/connect.ts';
+import { FATES } from '../../health/delayed.ts';
 import { bytes, count } from '../../health/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { Create, Edit } from '../editing/resources.tsx';
 import { GroupTable, StoppedGroups } from '../groups/group.tsx';
+import { DelayedNote } from '../shared/delayed-look.tsx';
 import { time } from '../shared/format.ts';
 import { Await, Card, Fields, Heading, Table, Tabs } from '../shared/layout.tsx';
 import { currentQuery, href, navigate, withQuery } from '../shared/location.ts';
@@ -103,6 +105,7 @@ export function SuperStreamView({
                     next={href(['super-streams'])}
                   >
                     This permanently deletes all partitions, their messages and their groups.
+                    <DelayedNote of={{ superStream: name }} fate={FATES.deletion} />
                   </Delete>
                 </div>
               </Card>

@@ -54,6 +54,11 @@ export function delayedIdPrefix(dueMs: number, createdMs: number): string {
 /** The first digit after the two times, which is 0 or 1 in a generated id. */
 const MARK_DIGIT = 24;
 
+/** The two times of an id. Unlike the whole id, they do not let anyone cancel the message. */
+export function timesOf(id: DelayedId): string {
+  return id.slice(0, MARK_DIGIT);
+}
+
 /** Marks the occurrence of a schedule, which no destination may deduplicate (SPEC SC3). */
 export function asOccurrence(id: DelayedId): DelayedId {
   return storedDelayedId(`${id.slice(0, MARK_DIGIT)}f${id.slice(MARK_DIGIT + 1)}`);

@@ -29,13 +29,13 @@ export interface ReleaseStep {
 }
 
 /** An exchange and its delay scope share an id. */
-const TARGETS = `LEFT JOIN stream ON stream.no = held.place
+export const TARGETS = `LEFT JOIN stream ON stream.no = held.place
   LEFT JOIN exchange ON exchange.id = stream.id`;
-const COLUMNS = `held.id, held_ms, held.bytes, stream.name AS stream_name, stream.id AS stream_id,
+export const COLUMNS = `held.id, held_ms, held.bytes, stream.name AS stream_name, stream.id AS stream_id,
   exchange.name AS exchange_name`;
 
 /** One byte longer than the highest id. */
-const BEYOND_IDS = Buffer.alloc(23, 0xff);
+export const BEYOND_IDS = Buffer.alloc(23, 0xff);
 
 export class DelayedTable {
   readonly #due: StatementSync;
@@ -107,12 +107,12 @@ export class DelayedTable {
   }
 }
 
-const PLACE = 'SELECT no FROM stream WHERE id = :id';
+export const PLACE = 'SELECT no FROM stream WHERE id = :id';
 const NO_PLACE = 0;
 
 /** A step blocks commits, so it is limited to about 10 ms. */
-const STEP_ROWS_MAX = 1_000;
-const STEP_BYTES_MAX = 8 * 1024 * 1024;
+export const STEP_ROWS_MAX = 1_000;
+export const STEP_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Writes to the table. The caller provides the transaction. */
 export class DelayedRows {
@@ -176,9 +176,9 @@ export class DelayedRows {
     return count;
   }
 
-  /** Returns false if the message or its target no longer exists, or its fan-out has begun. */
-  cancel(id: DelayedId): boolean {
-    return this.#deleteLiving.run(encodeDelayedId(id)).changes > 0;
+  /** Returns the ids that it could not cancel: the message or its target no longer exists, or its fan-out has begun. */
+  cancel(ids: readonly DelayedId[]): readonly DelayedId[] {
+    return ids.filter((id) => this.#deleteLiving.run(encodeDelayedId(id)).changes === 0);
   }
 }
 
@@ -186,11 +186,11 @@ function encodeDelayedId(id: DelayedId): Uint8Array {
   return Buffer.from(id, 'hex');
 }
 
-function idOf(row: Row): DelayedId {
+export function idOf(row: Row): DelayedId {
   return storedDelayedId(Buffer.from(blobOf(row, 'id')).toString('hex'));
 }
 
-function decodeDelayed(row: Row): Omit<DueRow, 'record' | 'jsonChecked'> {
+export function decodeDelayed(row: Row): Omit<DueRow, 'record' | 'jsonChecked'> {
   const [heldMs, bytes] = [integerOf(row, 'held_ms'), integerOf(row, 'bytes')];
   return { id: idOf(row), heldMs, bytes, target: targetOf(row) };
 }

@@ -103,7 +103,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
       return transact(database, () => writes.map((write) => schedules.save(write, delay)));
     },
     probeDisk: (): void => probeDisk(database),
-    cancelDelayed: (id: DelayedId) => transact(database, () => delayed.cancel(id)),
+    cancelDelayed: (ids: readonly DelayedId[]) => transact(database, () => delayed.cancel(ids)),
     dropOrphans: (): number => {
       const count = transact(database, () => delayed.deleteOrphans());
       // The sweeper returns the freed pages to the file system.

@@ -118,6 +118,7 @@ export function auditRequest(
     operation,
     method: raw.method,
     path: new URL(raw.url).pathname.slice(0, 1024),
+    ...request.audited,
     status,
     ...(error instanceof LogError && {
       code: error.code,

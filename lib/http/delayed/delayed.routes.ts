@@ -3,31 +3,34 @@
 import type * as z from 'zod';
 import { dueMsOf } from '../../core/delayed/delayed-id.ts';
 import type { DelayedMessage } from '../../core/delayed/delayed-message.ts';
-import { parseExchangeName } from '../../core/exchanges/exchange.ts';
-import { parseQueueName, parseStreamName } from '../../core/log/ids.ts';
 import { LIST_LIMIT_DEFAULT } from '../../core/log/limits.ts';
 import { publicKind } from '../../core/queues/queue.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import { authorizeDelayed } from '../../services/access/authorize.ts';
 import { listReadableDelayed } from '../../services/access/readable-lists.ts';
 import {
+  type DelayedOwner,
+  describeMissing,
+  fieldOf,
+} from '../../services/delayed/delayed-owner.ts';
+import {
   cancelDelayed,
   delayedNotFound,
   showDelayed,
 } from '../../services/delayed/list-delayed.ts';
 import { withoutBlindCopiesIn } from '../../services/exchanges/blind-copies.ts';
-import { invalid } from '../../services/shared/log-error.ts';
 import { decodeRecord, type WireRecord } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
 import { writeMessageFields } from '../read/message-json.ts';
 import { deleteQuery, serializePage } from '../shared/lists.ts';
-import { validName } from '../shared/path-parameters.ts';
+import type { RouteRequest } from '../shared/request.ts';
 import { RawJson } from '../shared/response.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, noContent } from '../shared/route.ts';
 import { delayedList, delayedMessage, delayedQuerySchema } from './delayed.schemas.ts';
+import { parseIdBound, parseOwner } from './selection.ts';
 
 const LIST = '/v1/delayed';
 
@@ -41,14 +44,21 @@ export const delayedRoutes: readonly Route[] = [
     permission: 'authenticated',
     tag: 'Delayed',
     summary: 'List delayed messages',
-    description: 'Lists pending messages in delivery order.',
+    description:
+      'Lists pending messages in delivery order. On AWS, a filter or a count can read a whole shard, so use a scan if many are pending.',
     query: delayedQuerySchema,
     response: cacheableJson('A page of delayed messages.', delayedList),
     errors: STORE_ERRORS,
     example: { query: 'limit=10' },
-    async handle({ principal, components, query }) {
-      const page = await listReadableDelayed(components, principal, delayedListOptions(query));
-      return { ...serializePage(page, serializeDelayed), count: page.count };
+    async handle({ principal, components, query, request }) {
+      const options = delayedListOptions(query);
+      const page = await listReadableDelayed(components, principal, options);
+      if (options.by && page.isOwnerMissing) await warnOfMissing(request, options.by);
+      return {
+        ...serializePage(page, serializeDelayed),
+        count: page.count,
+        ...request.warnings.fields,
+      };
     },
   }),
   defineRoute({
@@ -90,28 +100,22 @@ export const delayedRoutes: readonly Route[] = [
 ];
 
 function delayedListOptions(query: z.output<ReturnType<typeof delayedQuerySchema>>) {
-  const { start_after: startAfter = '', limit = LIST_LIMIT_DEFAULT, count = false } = query;
-  if (!/^(?:[0-9a-f]{2}){0,22}$/.test(startAfter)) {
-    throw invalid('start_after', 'start_after must be the last id of the previous page');
-  }
-  const by = targetOf(query);
+  const { limit = LIST_LIMIT_DEFAULT, count = false } = query;
+  const startAfter = parseIdBound('start_after', query.start_after) ?? '';
+  const by = parseOwner(query);
   return { ...(by && { by }), startAfter, limit, count };
 }
 
-function targetOf({ stream, queue, exchange }: z.output<ReturnType<typeof delayedQuerySchema>>) {
-  if (queue !== undefined) {
-    if ((stream ?? exchange) !== undefined)
-      throw invalid('queue', 'stream, queue and exchange are mutually exclusive');
-    return { kind: 'stream', name: validName(parseQueueName(queue), 'queue') } as const;
-  }
-  if (stream !== undefined && exchange !== undefined) {
-    throw invalid('exchange', 'stream and exchange are mutually exclusive');
-  }
-  if (stream !== undefined) {
-    return { kind: 'stream', name: validName(parseStreamName(stream), 'stream') } as const;
-  }
-  if (exchange === undefined) return undefined;
-  return { kind: 'exchange', name: validName(parseExchangeName(exchange), 'exchange') } as const;
+/** An empty answer must not pass for a destination without delayed messages (SPEC L25). */
+export async function warnOfMissing(
+  { components, warnings }: RouteRequest,
+  owner: DelayedOwner,
+): Promise<void> {
+  warnings.add(
+    'unknown_name',
+    fieldOf(owner),
+    `no delayed messages were selected, because ${await describeMissing(components, owner)}`,
+  );
 }
 
 export function withBlindCopies(record: WireRecord): WireRecord {
@@ -129,7 +133,7 @@ export function messageJson(
   return new RawJson(`{${Buffer.from(writer.finish()).toString('utf8')}}`);
 }
 
-function serializeDelayed({ id, target, heldMs, bytes }: DelayedMessage) {
+export function serializeDelayed({ id, target, heldMs, bytes }: DelayedMessage) {
   return {
     id,
     due: dueMsOf(id),

@@ -5,6 +5,7 @@ import { lazy, verbatim } from '../schemas/lazy.ts';
 import { NAME_FORM, timeValue } from '../schemas/log-values.ts';
 import { message } from '../schemas/message.ts';
 import { limitField } from '../shared/lists.ts';
+import { warningList } from '../shared/warnings.ts';
 
 const delayedId = () =>
   z
@@ -70,11 +71,14 @@ export const delayedMessage = lazy(() =>
     .meta({ id: 'HeldMessage' }),
 );
 
+export const delayedEntry = () => z.object(fields());
+
 export const delayedList = lazy(() =>
   z.object({
-    items: z.array(z.object(fields())).describe('In delivery order.'),
+    items: z.array(delayedEntry()).describe('In delivery order.'),
     has_more: z.boolean().describe('If true, pass the last id as `start_after` for the next page.'),
     count: z.int().min(0).optional().describe('The total, if `count=true`.'),
+    warnings: warningList(),
   }),
 );
 

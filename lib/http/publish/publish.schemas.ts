@@ -192,7 +192,7 @@ export function warnDelayedDuplicate(warnings: Warnings): void {
   );
 }
 
-/** A repeat whose first message is known to be waiting is an ordinary retry (SPEC L31). */
+/** A repeat whose first message is known to be waiting is an ordinary retry (SPEC L27). */
 function warnOfMissingOriginal(warnings: Warnings): void {
   warnings.add(
     'delayed_original_not_found',

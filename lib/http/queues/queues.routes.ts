@@ -12,6 +12,7 @@ import { parseQueueSettings, QUEUE_ALIASES } from '../../core/queues/queue-setti
 import { listReadableQueues } from '../../services/access/readable-lists.ts';
 import { checkRoutes } from '../../services/dead-letters/check-routes.ts';
 import { redriveQueue } from '../../services/dead-letters/redrive-queue.ts';
+import { lookAtDelayed } from '../../services/delayed/select-delayed.ts';
 import { countDeadLetters } from '../../services/groups/count-errors.ts';
 import { mayHaveKeys } from '../../services/publish/check-idempotency.ts';
 import {
@@ -391,7 +392,10 @@ export const queueRoutes: readonly Route[] = [
     errors,
     async handle({ components, params, request }) {
       if (await mayHaveKeys(components, params.queue)) request.warnings.addRemainingKeys();
-      return { purged: await purgeQueue(components, params.queue) };
+      const purged = await purgeQueue(components, params.queue);
+      const delayed = await lookAtDelayed(components, params.queue);
+      request.warnings.checkRemainingDelayed('queue', params.queue, delayed);
+      return { purged };
     },
   }),
 ];

@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { LIST_LIMIT_DEFAULT } from '../../core/log/limits.ts';
+import { lookAtDelayed } from '../../services/delayed/select-delayed.ts';
 import { mayHaveKeys } from '../../services/publish/check-idempotency.ts';
 import { listSegments } from '../../services/segments/list-segments.ts';
 import { purgeStream, trimStream } from '../../services/segments/trim-stream.ts';
@@ -83,7 +84,7 @@ export const retentionRoutes: readonly Route[] = [
     tag: 'Retention',
     summary: 'Purge a stream',
     description:
-      'Drops all messages. Offsets are not reset, and idempotency keys stay. Takes no body.',
+      'Drops all messages. Offsets are not reset, and delayed messages and idempotency keys stay. Takes no body.',
     body: EMPTY_BODY,
     response: json('The stream is empty.', () =>
       z.object({
@@ -94,7 +95,10 @@ export const retentionRoutes: readonly Route[] = [
     errors: STREAM_ERRORS,
     async handle({ components, params, request }) {
       if (await mayHaveKeys(components, params.stream)) request.warnings.addRemainingKeys();
-      return await purgeStream(components, params.stream);
+      const result = await purgeStream(components, params.stream);
+      const delayed = await lookAtDelayed(components, params.stream);
+      request.warnings.checkRemainingDelayed('stream', params.stream, delayed);
+      return result;
     },
   }),
 ];

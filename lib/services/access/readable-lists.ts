@@ -89,6 +89,17 @@ export async function listReadableDelayed(
   return { ...page, count };
 }
 
+export async function withReadableTargets<Item extends Pick<DelayedMessage, 'target'>>(
+  components: Components,
+  principal: Principal,
+  items: readonly Item[],
+): Promise<readonly Item[]> {
+  if (seesEverything(principal)) return items;
+  const filter = new TargetFilter(components, principal, (item: Item) => item.target);
+  await filter.prepare(Promise.resolve({ items, hasMore: false }));
+  return items.filter(filter.isVisible);
+}
+
 export async function listReadableSchedules(
   components: Components,
   principal: Principal,

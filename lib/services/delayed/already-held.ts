@@ -27,7 +27,7 @@ export interface DelayedReceipt {
 export interface Originals {
   /** The waiting messages whose idempotency keys a request repeats (SPEC M11). */
   readonly alreadyHeld?: readonly DelayedReceipt[];
-  /** A repeat that is not yet due has no entry there (SPEC L31). */
+  /** A repeat that is not yet due has no entry there (SPEC L27). */
   readonly lacksOriginal?: boolean;
 }
 

@@ -1,19 +1,15 @@
 /** Lists, shows and cancels delayed messages (SPEC L10). */
 
 import { parseDelayedId } from '../../core/delayed/delayed-id.ts';
-import type { DelayedMessage, DelayTarget } from '../../core/delayed/delayed-message.ts';
-import type { ExchangeName } from '../../core/exchanges/exchange.ts';
-import type { StreamName } from '../../core/log/ids.ts';
+import type { DelayedMessage } from '../../core/delayed/delayed-message.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import type { Components } from '../components.ts';
 import type { ListPage } from '../shared/list-page.ts';
 import { LogError } from '../shared/log-error.ts';
-
-export type DelayedOwner =
-  | { readonly kind: 'stream'; readonly name: StreamName }
-  | { readonly kind: 'exchange'; readonly name: ExchangeName };
+import { type DelayedOwner, targetsOf } from './delayed-owner.ts';
 
 export interface DelayedListQuery {
+  /** Not a super stream. */
   readonly by?: DelayedOwner;
   readonly startAfter: string;
   readonly limit: number;
@@ -23,6 +19,7 @@ export interface DelayedListQuery {
 
 export interface DelayedPage extends ListPage<DelayedMessage> {
   readonly count?: number;
+  readonly isOwnerMissing?: boolean;
 }
 
 export async function listDelayed(
@@ -31,26 +28,18 @@ export async function listDelayed(
 ): Promise<DelayedPage> {
   const { timers } = components;
   const { by, startAfter, limit } = query;
-  const target = by && (await targetOf(components, by));
+  const target = by && (await targetsOf(components, by))[0];
   // A missing target has no delayed messages.
   const isGone = by !== undefined && target === undefined;
   const of = target && { target };
   const items = isGone ? [] : await timers.list({ ...of, startAfter, limit: limit + 1 });
-  const page = { items: items.slice(0, limit), hasMore: items.length > limit };
+  const page = {
+    items: items.slice(0, limit),
+    hasMore: items.length > limit,
+    isOwnerMissing: isGone,
+  };
   if (!query.count) return page;
   return { ...page, count: isGone ? 0 : await timers.count(target) };
-}
-
-async function targetOf(
-  { log, exchanges }: Components,
-  by: DelayedOwner,
-): Promise<DelayTarget | undefined> {
-  if (by.kind === 'exchange') {
-    const entry = await exchanges.load(by.name);
-    return entry && { ...by, id: entry.exchangeId };
-  }
-  const state = await log.tail(by.name);
-  return state && { ...by, id: state.streamId };
 }
 
 export async function showDelayed({ timers }: Components, text: string): Promise<DueMessage> {
@@ -61,9 +50,14 @@ export async function showDelayed({ timers }: Components, text: string): Promise
 }
 
 /** The message's deduplication value and publishing id stay recorded (SPEC L3). */
-export async function cancelDelayed({ timers }: Components, text: string): Promise<boolean> {
+export async function cancelDelayed(
+  { timers, metrics }: Components,
+  text: string,
+): Promise<boolean> {
   const id = parseDelayedId(text);
-  return id !== undefined && (await timers.cancel(id));
+  const isCancelled = id !== undefined && (await timers.cancel(id));
+  if (isCancelled) metrics.cancelledMessages.add(1);
+  return isCancelled;
 }
 
 export function delayedNotFound(id: string): LogError {

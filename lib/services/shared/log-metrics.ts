@@ -41,6 +41,7 @@ export interface LogMetrics {
   readonly storedOffsets: Counter;
   readonly heldMessages: Counter;
   readonly releasedMessages: Counter;
+  readonly cancelledMessages: Counter;
   readonly expiredStreams: Counter;
   readonly occurrences: ReadonlyMap<string, Counter>;
   /** See SPEC L11. */
@@ -233,6 +234,10 @@ function timerMetrics(meter: Meter) {
     expiredStreams: meter.counter({
       name: 'varve_expired_streams_total',
       help: 'Streams that delete_after deleted.',
+    }),
+    cancelledMessages: meter.counter({
+      name: 'varve_cancelled_messages_total',
+      help: 'Delayed messages cancelled.',
     }),
     releasedMessages: meter.counter({
       name: 'varve_released_messages_total',

@@ -74,3 +74,44 @@ test('L10: the first page reads no more for further bulks, and still finds the l
   }
   expect(readUnits[1]).toBe(readUnits[0]);
 });
+
+test.for([
+  {
+    bound: 'items of a shard',
+    requests: 51,
+    delays: range(0, 99),
+    target: TARGETS.b,
+    counts: [0, 1],
+  },
+  {
+    bound: 'states',
+    requests: 1_001,
+    delays: Array(10).fill(1),
+    target: TARGETS.a,
+    counts: [10_000, 10],
+  },
+  {
+    bound: 'indexes',
+    requests: 101,
+    delays: Array(10).fill(1),
+    target: TARGETS.a,
+    after: '00',
+    counts: [1_000, 10],
+  },
+])(
+  'L22: one part reads a bounded number of $bound',
+  async ({ requests, delays, target, after, counts }) => {
+    const shard = await openShard();
+    for (const _ of range(0, requests)) await shard.delay('a', delays);
+    await shard.delay('b', [100]);
+    const selection = { targets: [target], accepted: {}, after };
+
+    const first = await shard.timers.scan({ selection });
+    const second = await shard.timers.scan({ selection, positions: first.next });
+
+    expect(
+      [first, second].map(({ matches }) => matches.reduce((sum, { count }) => sum + count, 0)),
+    ).toEqual(counts);
+    expect(second.next).toBeUndefined();
+  },
+);

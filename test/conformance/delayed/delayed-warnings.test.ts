@@ -24,7 +24,7 @@ test.for([
   [{ expires: '1h' }, HOUR_MS, []],
   [{}, HOUR_MS + 1, []],
 ])(
-  'L30: a queue with %j and a delay of %i ms warns with %j',
+  'L26: a queue with %j and a delay of %i ms warns with %j',
   async ([settings, ms, causes], { api }) => {
     await ok(api, 'PUT /v1/queues/q', settings);
 
@@ -34,7 +34,7 @@ test.for([
   },
 );
 
-test("L30: a policy's expires counts", async ({ api }) => {
+test("L26: a policy's expires counts", async ({ api }) => {
   await ok(api, 'PUT /v1/policies/p', { pattern: '^q$', definition: { expires: HOUR_MS } });
   await ok(api, 'PUT /v1/queues/q', {});
 
@@ -47,7 +47,7 @@ test.for([
   ['super-streams', { partitions: 2 }],
   ['exchanges', { type: 'fanout', delayed: true }],
 ])(
-  'L31: %s warn of a delayed repeat unless its original is found',
+  'L27: %s warn of a delayed repeat unless its original is found',
   async ([kind, settings], { api }) => {
     await ok(api, `PUT /v1/${kind}/d`, settings);
     const line = `POST /v1/${kind}/d/messages`;
@@ -63,7 +63,7 @@ test.for([
   },
 );
 
-test('L31: the key of a whole request counts', async ({ api }) => {
+test('L27: the key of a whole request counts', async ({ api }) => {
   const line = 'POST /v1/streams/s/messages?create=true&idempotency_key=k';
   const body = { messages: ['a', 'b'].map((text) => ({ text, delay_ms: HOUR_MS })) };
   const { held } = await ok(api, line, body);

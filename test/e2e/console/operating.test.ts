@@ -64,6 +64,42 @@ test('shows the key and body of a delayed message before it is cancelled', async
   expect(await varve.delayed.getMessage(left.id)).toMatchObject({ key: 'bob' });
 });
 
+test("L23 L24: shows a queue's delayed messages, and cancels those that a filter selects", async ({
+  page,
+  url,
+  varve,
+}) => {
+  const year = new Date().getFullYear() + 2;
+  const mailing = Array(40).fill({ text: 'm', deliverAt: `${year}-06-01T00:00:00Z` });
+  await varve.queue('mail').declare();
+  await varve.queue('mail').publish([{ text: 'older', delay: '1h' }, ...mailing]);
+  const paths = [];
+  page.on('request', (request) => paths.push(new URL(request.url()).pathname));
+  const requestsTo = (path) => paths.filter((one) => one === path).length;
+  await page.goto(`${url}/#/queues/mail`);
+
+  await textOf(page.locator('main')).toMatch(/Delayed messages: 41, next due \d{4}-/);
+  await expect.poll(() => requestsTo('/v1/queues/mail'), { timeout: 30_000 }).toBeGreaterThan(1);
+  expect(requestsTo('/v1/delayed-selection')).toBe(1);
+  await press(page, 'Purge');
+  await textOf(page.getByRole('dialog')).toMatch(/41 delayed messages will still arrive/);
+  await press(page, 'Back');
+
+  await page.getByRole('link', { name: 'Delayed messages' }).click();
+  await page.getByLabel('Due from').fill(`${year}-01-01 09:00`);
+  await press(page, 'Apply');
+  await textOf(region(page, 'In delivery order')).not.toMatch(/in \d+ min/);
+  await audit(page, 'delayed-selection');
+  await press(page, 'Cancel all selected');
+  await textOf(page.getByRole('dialog')).toMatch(/on every page \(40\)/);
+  await press(page.getByRole('dialog'), 'Cancel all selected');
+  await textOf(page.getByRole('status')).toBe('Cancelled 40 messages; 0 already being delivered.');
+  expect(await varve.delayed.count({ queue: 'mail' })).toBe(1);
+
+  await page.goto(`${url}/#/delayed?queue=mial`);
+  await textOf(page.locator('main')).toMatch(/queue "mial" does not exist/);
+});
+
 test('finds text that was published with JSON escapes', async ({ page, url, varve }) => {
   const bodies = {
     escaped: String.raw`{"name": "M\u00DCller \ud83d\ude00 a\/b"}`,

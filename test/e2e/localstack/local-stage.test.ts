@@ -11,6 +11,7 @@ import {
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Client, connect } from '../../../lib/client/connect.ts';
 import { findStack, ownerOf, STACK } from '../../../scripts/local/deploy.ts';
+import { followMailingGuide } from '../../support/mailing-guide.ts';
 import { endpoint as receiver } from '../../support/push/calls.ts';
 import {
   eventFile,
@@ -103,6 +104,9 @@ test('the recipes for testing an application pass', async () => {
 
   expect(recipes.errors()).toContain('Ran 3 tests');
 });
+
+test('the guide to delays takes back one mailing, and sends its correction', () =>
+  followMailingGuide(url, 30_000));
 
 test('a group pushes to a function', async () => {
   const sink = await receiver();

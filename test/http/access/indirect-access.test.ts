@@ -354,3 +354,18 @@ test('DL12: a stream that is only named like a partition inherits no permission'
     await status('read:*/dead configure:*/s', 'POST /v1/queues/dead/redrive', { groups: true }),
   ).toBe(403);
 });
+
+test('L22 L23: a scan counts only readable targets, and a cancellation of many is audited', async () => {
+  const { json, status, audit } = await setUp();
+  for (const name of 'abb') await status(ALL, `POST /v1/streams/${name}/messages?delay=1h`, 'm');
+  const cancel = (scope) =>
+    status(scope, 'POST /v1/delayed-selection/cancel', { stream: 'b', all: true });
+
+  expect(await json('read:*/b', 'GET /v1/delayed-selection')).toMatchObject({ count: 2 });
+  expect(await json('read:*/b', 'GET /v1/delayed-selection?limit=1')).toMatchObject({
+    items: [{ stream: 'b' }],
+  });
+  expect(await status('read:*/a write:*/b', 'GET /v1/delayed-selection?stream=b')).toBe(403);
+  expect([await cancel('write:*/b'), await cancel('configure:*/b')]).toEqual([403, 200]);
+  expect(audit.at(-1)).toMatchObject({ event: 'admin_request', stream: 'b', cancelled: 2 });
+});

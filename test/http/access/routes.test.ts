@@ -19,13 +19,13 @@ const RULES = [
   [/^GET /, ['read']],
   [/\/push$/, ['configure', 'read', 'tag:push']],
   [/:schedule$/, ['write', 'configure']],
-  [/\/bindings/, ['read', 'write']],
+  [/\/bindings|selection\/cancel$/, ['read', 'write']],
   [/\/messages$|:delayed$/, ['write']],
   [/:consumer|:member$|\/(read|read-plan|receive|ack|nack|release|extend)$/, ['read']],
   [/:queue\/(get|purge|redrive|discard)$/, ['read']],
   [/./, ['configure']],
 ];
-const ALTERNATIVES = { purgeQueue: 'configure' };
+const ALTERNATIVES = { purgeQueue: 'configure', cancelSelectedDelayed: 'configure' };
 const GRANTS = ['configure', 'write', 'read', 'tag:monitoring', 'tag:policymaker', 'tag:push'];
 const scopes = (grants, ...names) =>
   grants
@@ -83,7 +83,7 @@ test.each(ROUTES.flatMap((route) => MODES.map((mode) => ({ route, ...mode }))))(
     };
 
     expect((await call(undefined)).status).toBe(needed.length === 0 ? 200 : 401);
-    const isList = !route.path.includes(':') && needed[0] === 'read';
+    const isList = route.method === 'GET' && !route.path.includes(':') && needed[0] === 'read';
     for (const missing of needed) {
       const others = scopes(
         GRANTS.filter((grant) => grant !== missing && grant !== ALTERNATIVES[route.operation.id]),

@@ -2,6 +2,7 @@
 import type { Mutation } from './mutation.ts';
 
 const BULK = 'lib/aws/delayed/bulk-item.ts';
+const CANCEL = 'lib/aws/delayed/cancel-delayed.ts';
 const CHOOSE = 'lib/aws/delayed/choose-plan.ts';
 const CUTOFF = 'lib/aws/delayed/cutoff-item.ts';
 const EXECUTE = 'lib/aws/delayed/execute-plan.ts';
@@ -49,7 +50,7 @@ export const BULK_MUTATIONS: readonly Mutation[] = [
   {
     name: 'cutoff-lowered',
     what: 'lets a slow clock lower the cutoff',
-    scenario: 'cancelling-late',
+    scenario: 'cancelling-many',
     seedsMax: 1_000,
     patches: [
       {
@@ -111,7 +112,7 @@ export const BULK_MUTATIONS: readonly Mutation[] = [
   {
     name: 'bulk-half-advanced',
     what: 'advances only half of its bulks after a conflict',
-    scenario: 'cancelling-late',
+    scenario: 'cancelling-many',
     seedsMax: 1_000,
     patches: [
       {
@@ -152,6 +153,41 @@ export const BULK_MUTATIONS: readonly Mutation[] = [
         find: 'yield* repairBulks(',
         replace: 'repairBulks(',
       },
+    ],
+  },
+  {
+    name: 'set-checks-stale-id',
+    what: 'checks a set against a plan by an id that is no longer pending',
+    scenario: 'cancelling-many',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: CANCEL,
+        find: 'outsidePlan(shard, pendingId, key)',
+        replace: 'outsidePlan(shard, firstId, key)',
+      },
+    ],
+  },
+  {
+    name: 'set-checks-last-id',
+    what: 'checks only the end of a bulk against the cutoff',
+    scenario: 'cancelling-many',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: CANCEL,
+        find: 'aboveCutoff(shard, pendingId)',
+        replace: 'aboveCutoff(shard, index.idAt(index.count - 1))',
+      },
+    ],
+  },
+  {
+    name: 'set-given-up',
+    what: 'keeps a whole set because a plan has a part of it',
+    scenario: 'cancelling-many',
+    seedsMax: 1_000,
+    patches: [
+      { file: CANCEL, find: 'without(wanted, index.through(lastIdOf(plan)))', replace: '[]' },
     ],
   },
 ];
