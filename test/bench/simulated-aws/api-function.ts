@@ -11,9 +11,8 @@ import { createAllTurns } from '../../../lib/http/shared/turns.ts';
 import { createUnsentResponses } from '../../../lib/http/shared/unsent-responses.ts';
 import { createHttpMetrics } from '../../../lib/http/system/http-metrics.ts';
 import { timerOf } from '../../support/client/client-timers.ts';
-import { createQueue } from './instance-cpu.ts';
+import { BYTES_PER_MS, createQueue } from './instance-cpu.ts';
 
-export const BYTES_PER_MS = 75_000;
 export const INVOKE_MS = 20;
 const LIMITS = { waitMsMax: 5_000, followMsMax: 55_000 };
 const INVOCATION = { awsRequestId: 'bench', getRemainingTimeInMillis: () => 60_000 };

@@ -25,7 +25,7 @@ function withCpu(time, plain, options) {
 }
 
 export function createLiveStage(seed: number, options = {}) {
-  const stage = createStage(seed, { ...options, withCpu });
+  const stage = createStage(seed, { withCpu, ...options });
 
   async function invoke(url: URL, init: RequestInit) {
     let result = { status: 429, bytes: [] };

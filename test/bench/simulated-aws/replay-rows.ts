@@ -2,8 +2,9 @@
  * Packing and replay of single events. These rows add what matters to a replay to the fleet model: the S3 adapter's
  * hedged GETs, a function's bandwidth, and the time to reach it. Each measurement starts with empty caches.
  */
-import { BYTES_PER_MS, INVOKE_MS, openInstance } from './api-function.ts';
+import { INVOKE_MS, openInstance } from './api-function.ts';
 import { createHistory, FILTERS, readHistory, requirePacked } from './histories.ts';
+import { BYTES_PER_MS } from './instance-cpu.ts';
 
 const { signal } = new AbortController();
 

@@ -11,6 +11,7 @@ import { ACCOUNT_ROWS } from './account-rows.ts';
 import { measureBare } from './bare-rows.ts';
 import { CAPACITY_ROWS } from './capacity-rows.ts';
 import { DEDUPLICATED_ROWS } from './deduplicated-rows.ts';
+import { DELAY_ROWS } from './delay-rows.ts';
 import { EVENT_ROWS } from './event-rows.ts';
 import { EXPIRY_ROWS } from './expiry-rows.ts';
 import { FAIR_ROWS } from './fair-rows.ts';
@@ -130,6 +131,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...EXPIRY_ROWS,
       ...FAIR_ROWS,
       ...DEDUPLICATED_ROWS,
+      ...DELAY_ROWS,
       ...GENERATION_ROWS,
       ...KEY_INDEX_ROWS,
       ...LIVE_ROWS,

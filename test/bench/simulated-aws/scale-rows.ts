@@ -199,13 +199,13 @@ export async function measureFlushes(stage, { streams }) {
 async function measureDelays(stage, { rate, streams = 1, seconds, size = 1, seed }) {
   const { clock } = stage;
   const delays = await numberedDelays(stage, streams);
-  const later = await numberedDelays(stage, 1, 'later');
+  const later = await numberedDelays(stage, 1, { prefix: 'later' });
   await sendAtRandom(stage, { rate: rate / size, seconds, seed }, (index) =>
-    delays.publish(index, clock.nowMs() + 6 * SECOND, size),
+    delays.publish(index, new Array(size).fill(clock.nowMs() + 6 * SECOND)),
   );
   const figures = await arrivalFigures(stage, delays);
   const drainedMs = clock.elapsedMs() - seconds * SECOND;
-  await later.publish(0, clock.nowMs() + 6 * SECOND);
+  await later.publish(0, [clock.nowMs() + 6 * SECOND]);
   return {
     ...figures,
     'refused %': (100 * delays.totals.refused) / (delays.totals.refused + delays.totals.accepted),
@@ -217,10 +217,12 @@ async function measureDelays(stage, { rate, streams = 1, seconds, size = 1, seed
 /** The neighbour shares the first stream's shard, and has a message that is due a second after the burst. */
 async function measureBurst(stage, { streams = 1, size = 1 }) {
   const delays = await numberedDelays(stage, streams);
-  const neighbour = await numberedDelays(stage, 1, 'neighbour');
+  const neighbour = await numberedDelays(stage, 1, { prefix: 'neighbour' });
   const dueMs = stage.clock.nowMs() + 135 * SECOND;
   for (const index of range(0, 100_000 / size))
-    await (size === 1 ? delays.write(index, dueMs) : delays.publish(index, dueMs, size));
+    await (size === 1
+      ? delays.write(index, dueMs)
+      : delays.publish(index, new Array(size).fill(dueMs)));
   await neighbour.write(0, dueMs + SECOND);
   return {
     ...(await arrivalFigures(stage, delays)),
