@@ -11,10 +11,10 @@ import type {
   TransactionStep,
   WriteResult,
 } from '../../lib/aws/shared/table.ts';
-import { canonicalText } from './canonical-text.ts';
+import { digest } from './canonical-text.ts';
 import { type OperationCost, pageUnits, readUnits, total, writeUnits } from './consumed-units.ts';
 import { checkedKey, keyOf, planWrite } from './expressions/plan-write.ts';
-import { storedItem } from './expressions/stored-form.ts';
+import { copyItem } from './expressions/stored-form.ts';
 import { LateCopies } from './late-copies.ts';
 import { checkManyKeys } from './many-keys.ts';
 import { createStoredItems, type ItemChange, type StoredItems } from './stored-items.ts';
@@ -50,7 +50,7 @@ export function createMemoryTable(): MemoryTable {
     checkManyKeys(keys);
     const found = keys.map((key) => stored.get(checkedKey(key)));
     charge(operation, { read: price * total(found.map(readUnits)) });
-    return found.filter((item) => item !== undefined).map(storedItem);
+    return found.filter((item) => item !== undefined).map(copyItem);
   };
 
   return {
@@ -59,12 +59,12 @@ export function createMemoryTable(): MemoryTable {
     checkLateCopies(nowMs) {
       copies = new LateCopies(stored, nowMs);
     },
-    items: () => stored.all().map(storedItem),
+    items: () => stored.all().map(copyItem),
 
     async get(key) {
       const item = stored.get(checkedKey(key));
       charge('get', { read: readUnits(item) });
-      return item && storedItem(item);
+      return item && copyItem(item);
     },
 
     getMany: (keys) => readMany('getMany', keys, 1),
@@ -72,11 +72,11 @@ export function createMemoryTable(): MemoryTable {
     async query(request) {
       const page = stored.query(request);
       charge('query', { read: pageUnits(page.items) });
-      return { ...page, items: page.items.map(storedItem) };
+      return { ...page, items: page.items.map(copyItem) };
     },
 
     async *scan() {
-      yield* stored.all().map(storedItem);
+      yield* stored.all().map(copyItem);
     },
 
     update: (request, resend) => write({ kind: 'update', ...request }, resend),
@@ -86,7 +86,7 @@ export function createMemoryTable(): MemoryTable {
     async transact(steps, token): Promise<TransactionResult> {
       checkTransaction(steps, token);
       const before = steps.map((step) => stored.get(keyOf(step)));
-      const content = canonicalText(steps);
+      const content = digest(steps);
       const earlier = done.get(token);
       if (earlier !== undefined) {
         checkSame(earlier, content);
@@ -128,7 +128,7 @@ function applyWrite(
 }
 
 function withItem(kind: 'done' | 'conflict', item: Item | undefined): WriteResult {
-  return item === undefined ? { kind } : { kind, item: storedItem(item) };
+  return item === undefined ? { kind } : { kind, item: copyItem(item) };
 }
 
 function checkSame(earlier: string, content: string): void {

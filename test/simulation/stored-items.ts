@@ -56,8 +56,10 @@ function pageOf(partition: TextOrderedMap<Item> | undefined, request: QueryReque
   const previous = request.page === undefined ? undefined : decodePage(k, request.page);
   const items: Item[] = [];
   let [last, bytes] = ['', 0];
-  for (const [s, item] of partition?.range(from, to, descending) ?? []) {
-    if (!isBehind(s, request, previous)) continue;
+  const lowest = descending ? from : (previous ?? from);
+  const highest = descending ? (previous ?? to) : to;
+  for (const [s, item] of partition?.range(lowest, highest, descending) ?? []) {
+    if (previous !== undefined && (s === previous || !isInRange(s, request))) continue;
     bytes += itemBytes(item);
     if (bytes > PAGE_BYTES_MAX) return { items, next: encodePage(k, last) };
     last = s;
@@ -78,11 +80,8 @@ function checkQuery({ k, from, to, limit }: QueryRequest): void {
   throw new ValidationException(`Limit must be a whole number of at least 1: ${limit}`);
 }
 
-/** Whether the key comes after the previous page, in the query's direction. */
-function isBehind(s: string, { descending }: QueryRequest, last: string | undefined): boolean {
-  if (last === undefined) return true;
-  const order = compareText(s, last);
-  return descending === true ? order < 0 : order > 0;
+function isInRange(s: string, { from = s, to = s }: QueryRequest): boolean {
+  return compareText(from, s) <= 0 && compareText(s, to) <= 0;
 }
 
 function encodePage(k: string, s: string): string {

@@ -1,10 +1,9 @@
 /** Validates transactions and applies them atomically. */
 import type { Item, TransactionResult, TransactionStep } from '../../lib/aws/shared/table.ts';
-import { canonicalText } from './canonical-text.ts';
 import { total, writeUnits } from './consumed-units.ts';
 import { itemBytes } from './expressions/item-size.ts';
 import { keyOf, planWrite, type WritePlan } from './expressions/plan-write.ts';
-import { storedItem } from './expressions/stored-form.ts';
+import { copyItem } from './expressions/stored-form.ts';
 import { ValidationException } from './expressions/validation-exception.ts';
 import type { StoredItems } from './stored-items.ts';
 
@@ -31,7 +30,8 @@ export function checkTransaction(steps: readonly TransactionStep[], token: strin
       `A token must have 1 to ${TOKEN_CHARACTERS_MAX} characters, not ${token.length}`,
     );
   }
-  if (new Set(steps.map((step) => canonicalText(keyOf(step)))).size === steps.length) return;
+  const keys = steps.map(keyOf).map(({ k, s }) => JSON.stringify([k, s]));
+  if (new Set(keys).size === steps.length) return;
   throw new ValidationException(
     'Transaction request cannot include multiple operations on one item',
   );
@@ -69,7 +69,7 @@ function answer(step: StepPlan): { readonly conditionFailed: boolean; readonly i
   if (!isRefused(step)) return { conditionFailed: false };
   return before === undefined
     ? { conditionFailed: true }
-    : { conditionFailed: true, item: storedItem(before) };
+    : { conditionFailed: true, item: copyItem(before) };
 }
 
 function checkBytes(plans: readonly StepPlan[]): void {

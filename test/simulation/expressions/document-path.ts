@@ -59,7 +59,8 @@ export function comparePaths(a: DocumentPath, b: DocumentPath): number {
 function compareElements(a: PathElement, b: PathElement | undefined): number {
   if (b === undefined) return 1;
   if (a.kind === 'index' && b.kind === 'index') return a.index - b.index;
-  const [left, right] = [pathText([a]), pathText([b])];
+  const left = elementText(a);
+  const right = elementText(b);
   if (left === right) return 0;
   return left < right ? -1 : 1;
 }
@@ -78,21 +79,22 @@ export function checkDisjoint(paths: readonly DocumentPath[]): void {
 function checkPair(one: DocumentPath, two: DocumentPath): void {
   const depth = one.findIndex((element, index) => compareElements(element, two[index]) !== 0);
   const [a, b] = [one[depth], two[depth]];
+  if (a !== undefined && a.kind === b?.kind) return;
   const places = `path one: ${pathText(one)}, path two: ${pathText(two)}`;
   if (a === undefined || b === undefined) {
     throw new ValidationException(
       `Invalid UpdateExpression: Two document paths overlap with each other; must remove or rewrite one of these paths; ${places}`,
     );
   }
-  if (a.kind === b.kind) return;
   throw new ValidationException(
     `Invalid UpdateExpression: Two document paths conflict with each other; must remove or rewrite one of these paths; ${places}`,
   );
 }
 
 function pathText(path: DocumentPath): string {
-  const parts = path.map((element) =>
-    element.kind === 'name' ? element.name : `[${element.index}]`,
-  );
-  return `[${parts.join(', ')}]`;
+  return `[${path.map(elementText).join(', ')}]`;
+}
+
+function elementText(element: PathElement): string {
+  return element.kind === 'name' ? element.name : `[${element.index}]`;
 }

@@ -21,6 +21,21 @@ export function storedForm(value: Attribute): Attribute {
   return { M: storedItem(value.M) };
 }
 
+/** Copies an item that is already in its stored form, without sorting and validating it again. */
+export function copyItem(item: Item): Item {
+  const copy = { ...item };
+  for (const name of Object.keys(copy)) copy[name] = copyValue(copy[name]);
+  return copy;
+}
+
+function copyValue(value: Attribute): Attribute {
+  if ('S' in value) return { S: value.S };
+  if ('N' in value) return { N: value.N };
+  if ('B' in value) return { B: new Uint8Array(value.B) };
+  if ('BS' in value) return { BS: value.BS.map((member) => new Uint8Array(member)) };
+  return 'L' in value ? { L: value.L.map(copyValue) } : { M: copyItem(value.M) };
+}
+
 /** DynamoDB also stores fractions, but Varve never writes one on purpose. */
 export function storedNumber(text: string): string {
   if (SHORT_CANONICAL_NUMBER.test(text)) return text;
