@@ -13,7 +13,7 @@ import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-/** The last build of the oldest supported layout, and releases 0.2.0 to 0.6.0. A short run keeps the latest upgrade. */
+/** The last build of the oldest supported layout, and releases 0.2.0 to 0.7.0. A short run keeps the last release. */
 const BUILDS = [
   { commit: '5953e7a', version: 4 },
   { commit: '0df8ad3d', version: 7 },
@@ -21,7 +21,8 @@ const BUILDS = [
   { commit: '46778c93', version: 9 },
   { commit: '970bc4ec', version: 10 },
   { commit: '4079eaf0', version: 11 },
-].filter(({ version }) => !IS_SHORT || version === LAYOUT_VERSION - 1);
+  { commit: '4bc39b10', version: 11 },
+].slice(IS_SHORT ? -1 : 0);
 const MINUTE_MS = 60_000;
 /** More than a group's root holds, so that claims go to lanes. */
 const MEMBERS = 70;
