@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
 import { idOf, sequenceOf } from '../../../lib/aws/maintenance/list-tasks.ts';
 import { numberValue, textValue } from '../../../lib/aws/shared/attribute.ts';
-import { TIMER_SHARDS } from '../../../lib/aws/shared/table-key.ts';
+import { TIMER_SHARDS, tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
 import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
 import { buildFunctions } from '../../../scripts/build-functions.ts';
@@ -33,6 +33,15 @@ const LAYOUT_ITEM = {
   v: numberValue(LAYOUT_VERSION),
 };
 
+/** One target in each shard, and publishes near the limits of 10,000 messages and 4 MiB. */
+const FULL_BULKS: Burst = {
+  streams: TIMER_SHARDS,
+  publishes: 5 * TIMER_SHARDS,
+  messages: 10_000,
+  bytes: 360,
+  released: 50_000,
+};
+
 const BURSTS: Readonly<Record<string, Burst>> = {
   '20,000 single delays to 1,000 streams': {
     streams: 1_000,
@@ -48,12 +57,36 @@ const BURSTS: Readonly<Record<string, Burst>> = {
   },
   '8,000 delays of 64 KiB': { streams: 100, publishes: 8_000, messages: 1, bytes: 65_536 },
   '600 delays of 1 MiB': { streams: 100, publishes: 600, messages: 1, bytes: 1_048_000 },
+  'largest plans, bulks of 10,000 small messages': { ...FULL_BULKS, bytes: 16 },
+  'largest plans, full in count and bytes': FULL_BULKS,
+  'largest plans, 16 KiB to 32 streams': {
+    streams: 32,
+    publishes: 64,
+    messages: 200,
+    bytes: 16_384,
+    released: 400,
+  },
+  'largest plans, 200 interleaved bulks in each shard': {
+    ...FULL_BULKS,
+    publishes: 200 * TIMER_SHARDS,
+    bytes: 16,
+    isInterleaved: true,
+    // More than one plan.
+    released: 10_001,
+  },
+  'largest plans, queues': { ...FULL_BULKS, route: { kind: 'queue' } },
+  'largest plans, exchanges to five queues': {
+    ...FULL_BULKS,
+    publishes: 2 * TIMER_SHARDS,
+    route: { kind: 'queue', bindings: 5 },
+    released: 20_000,
+  },
 };
 
 interface Run {
   readonly name: 'assist' | 'deliver' | 'maintain';
   readonly memoryMb: number;
-  /** The events of the next run, which one instance handles in turn. */
+  /** The events of the next run, all for one instance. */
   eventsOf(standIns: StandIns): Promise<readonly object[]>;
 }
 
@@ -95,6 +128,17 @@ function laggingWork({ objects, prefixes }: Backlog, standIns: StandIns): string
   );
 }
 
+/** Resolves when every destination has its messages. An invocation would go on polling, or releasing more of the same. */
+function watchGoal({ destinations, released }, { tables }: StandIns): Promise<void> {
+  const waiting = new Set(destinations.map((name) => tailKey(name).k));
+  return new Promise((resolve) => {
+    tables.get(TABLE).watch(({ key, after }) => {
+      if (waiting.has(key.k) && Number(after.n.L[0].N) >= released) waiting.delete(key.k);
+      if (waiting.size === 0) resolve();
+    });
+  });
+}
+
 async function peakOf(
   backlog: Backlog,
   dist: string,
@@ -110,10 +154,21 @@ async function peakOf(
     memoryMb,
     environment,
   });
+  const invoke = (event: object) =>
+    instance.invoke({ ...event, until_ms: Date.now() + standIns.aheadMs + JOB_MS });
+  const reached = backlog.goal && watchGoal(backlog.goal, standIns).then(() => []);
+  /** Returns the kinds of work that need another run. */
+  async function runOnce(events: readonly object[]): Promise<string[]> {
+    if (backlog.goal) {
+      // All shards at once is more than an instance of `assist` is ever given.
+      const ended = Promise.all(events.map(invoke)).then(() => ['releases']);
+      return await Promise.race([reached, ended]);
+    }
+    for (const event of events) await invoke(event);
+    return laggingWork(backlog, standIns);
+  }
   for (let run = 1; ; run++) {
-    for (const event of await eventsOf(standIns))
-      await instance.invoke({ ...event, until_ms: Date.now() + standIns.aheadMs + JOB_MS });
-    const lagging = laggingWork(backlog, standIns);
+    const lagging = await runOnce(await eventsOf(standIns));
     if (lagging.length === 0) return await instance.peakMib();
     if (run === RUNS_MAX)
       throw new Error(`${name} made too little progress with ${lagging.join(', ')}`);

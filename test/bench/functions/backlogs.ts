@@ -1,6 +1,7 @@
 /** Heavy backlogs of scheduled work, prepared on the fleet model without latency. */
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { bulkPuts } from '../../../lib/aws/delayed/bulk-item.ts';
 import { putDue } from '../../../lib/aws/maintenance/due-work.ts';
 import {
   bytesValue,
@@ -20,15 +21,16 @@ import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
 import {
   chunkObjectName,
   chunkPrefix,
+  delayedObjectName,
   keyIndexPrefix,
   segmentPrefix,
 } from '../../../lib/format/object-key.ts';
 import { encodeTailRef } from '../../../lib/format/tail-ref.ts';
 import { encodeUlid } from '../../../lib/format/ulid.ts';
-import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { batchOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
+import { declareTargets, type Route } from '../simulated-aws/delay-targets.ts';
 import { createFleet } from '../simulated-aws/fleet.ts';
 import { createHistory } from '../simulated-aws/histories.ts';
 import { SHAPES } from '../simulated-aws/replay-cpu-rows.ts';
@@ -46,6 +48,7 @@ export interface Backlog {
   readonly objects: ReadonlyMap<string, Uint8Array>;
   /** For each kind of work, the prefixes under which it writes or deletes objects. */
   readonly prefixes: Readonly<Record<string, readonly string[]>>;
+  readonly goal?: { readonly destinations: readonly string[]; readonly released: number };
 }
 
 export interface Burst {
@@ -54,6 +57,11 @@ export interface Burst {
   /** Of each publish. */
   readonly messages: number;
   readonly bytes: number;
+  readonly route?: Route;
+  /** Each message of a publish has its own due time, which it shares with one of every other publish. */
+  readonly isInterleaved?: boolean;
+  /** The measurement ends when every destination has this many messages. */
+  readonly released?: number;
 }
 
 const namesOf = (prefix: string, count: number) => range(0, count).map((at) => `${prefix}-${at}`);
@@ -150,21 +158,51 @@ export async function maintenanceBacklog(seed: number): Promise<Backlog> {
   return { ...(await contentsOf(fleet)), prefixes };
 }
 
-/** Incompressible delayed messages that are due together. */
-export async function deliveryBacklog(seed: number, burst: Burst): Promise<Backlog> {
-  const fleet = createFleet(seed);
-  const streams = namesOf('delayed', burst.streams);
-  const delay = { kind: 'at', ms: fleet.clock.nowMs() + MINUTE_MS };
+async function publishTogether({ clock, setUp }: Fleet, targets, burst: Burst): Promise<void> {
+  const delay = { kind: 'at', ms: clock.nowMs() + MINUTE_MS };
   const delayed = range(0, burst.messages).map((index) => ({ index, delay, field: 'at' }));
-  for (const stream of streams) await fleet.run(declareStream(fleet.setUp, stream, {}));
   for (let at = 0; at < burst.publishes; at++) {
     const batch = batchOf(...delayed.map(() => randomBytes(burst.bytes)));
-    const stream = streams[at % streams.length];
-    await fleet.run(publishMessages(fleet.setUp, { stream, batch, delayed }));
+    await targets[at % targets.length].publish(setUp, { batch, delayed });
   }
+}
+
+/** Writes bulks straight to the stores, because publishing millions of messages takes minutes. The targets share their ids. */
+async function writeInterleaved(
+  { clock, setUp, table, objects }: Fleet,
+  targets,
+  burst: Burst,
+): Promise<void> {
+  const heldMs = clock.nowMs();
+  const singles = range(0, burst.messages).map(() => batchOf(randomBytes(burst.bytes)));
+  const object = Buffer.concat(singles.map(({ records }) => records));
+  for (let written = 0; written < burst.publishes; written += targets.length) {
+    const ids = singles.map((_, at) => setUp.delayedIds.mint(heldMs + 1 + at, heldMs));
+    for (const target of targets) {
+      const timers = singles.map(({ records: record, bytes }, at) => ({
+        message: { id: ids[at], target, heldMs, bytes },
+        record,
+        jsonChecked: true,
+      }));
+      const ulid = encodeUlid(heldMs, setUp.random.hex128());
+      await objects.put(delayedObjectName(target.id, ulid), object);
+      for (const { item } of bulkPuts(timers, ulid)) await table.put({ item }, 'orphan');
+    }
+  }
+}
+
+/** Incompressible delayed messages that are all due. Their targets take the shards in turn. */
+export async function deliveryBacklog(seed: number, burst: Burst): Promise<Backlog> {
+  const { streams: count, route, isInterleaved, released } = burst;
+  const fleet = createFleet(seed);
+  const targets = await fleet.run(declareTargets(fleet.setUp, { count, prefix: 'delayed', route }));
+  const prepare = isInterleaved ? writeInterleaved : publishTogether;
+  await fleet.run(prepare(fleet, targets, burst));
   await fleet.run(fleet.sleep(MINUTE_MS));
+  const destinations = targets.flatMap((target) => target.destinations);
   return {
     ...(await contentsOf(fleet)),
-    prefixes: { releases: await prefixesOf(fleet, streams, chunkPrefix) },
+    prefixes: { releases: await prefixesOf(fleet, destinations, chunkPrefix) },
+    ...(released && { goal: { destinations, released } }),
   };
 }
