@@ -1,4 +1,4 @@
-/** Limits the different rejections of one call, each of which is a write, and keeps the details that fit (SPEC PU19). */
+/** Limits the different rejections of one call, each of which is a settlement, and keeps the details that fit (SPEC PU19). */
 
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
 

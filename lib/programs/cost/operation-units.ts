@@ -157,7 +157,7 @@ export const OPERATION_UNITS = {
   pushWakeUp: units({ writeUnits: 2 }),
   /** A runner from its lease until it sleeps, with one call that returns at once. */
   pushRun: units({ gets: 1, writeUnits: 5, readUnits: 10 }),
-  /** The claim and the acknowledgement of a further call that shares neither, rounded up. Add a GET per chunk. */
+  /** The claim and the acknowledgement of a further call that shares neither. Add a GET per chunk. */
   pushCall: units({ writeUnits: 2, readUnits: 2 }),
   /** A runner that is awake polls the tail and renews its lease. */
   pushTenSeconds: units({ writeUnits: 1, readUnits: 102 }),

@@ -81,22 +81,21 @@ test('PU14: a wake-up, a run, and each further call and second', async () => {
   await publish(200);
   const awake = await publish(300);
   // Quicker calls read less, because they share a cached snapshot of the group.
-  handlerMs = 200;
+  handlerMs = 300;
   const fiveCalls = await run();
   await publish(1);
-  handlerMs = 1_000;
+  handlerMs = 1_500;
   const equallyLong = await run();
   await publish(1);
   handlerMs = 10_000;
   const slow = await run();
 
   const call = difference(fiveCalls, equallyLong, 4);
-  expect(call.readUnits).toBe(1.5);
   expect(awake).toEqual(OPERATION_UNITS.publish);
   expect(OPERATION_UNITS).toMatchObject({
     pushWakeUp: difference(waking, awake),
     pushRun: single,
-    pushCall: { ...call, gets: 0, readUnits: Math.ceil(call.readUnits) },
+    pushCall: { ...call, gets: 0 },
     pushTenSeconds: difference(slow, single),
   });
   expect(fiveCalls.gets).toBe(2);
