@@ -13,6 +13,7 @@ import { DROP_MUTATIONS } from './drop-mutations.ts';
 import { ELECTION_MUTATIONS } from './election-mutations.ts';
 import { EXPIRY_MUTATIONS } from './expiry-mutations.ts';
 import { EXPRESS_MUTATIONS } from './express-mutations.ts';
+import { FAILURE_MUTATIONS } from './failure-mutations.ts';
 import { FAIR_MUTATIONS } from './fair-mutations.ts';
 import { FAN_OUT_MUTATIONS } from './fan-out-mutations.ts';
 import { GENERATION_MUTATIONS } from './generation-mutations.ts';
@@ -74,6 +75,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...SCHEDULE_MUTATIONS,
   ...FAN_OUT_MUTATIONS,
   ...RETURN_MUTATIONS,
+  ...FAILURE_MUTATIONS,
   ...GROUP_MUTATIONS,
   ...ROW_MUTATIONS,
   ...QUEUE_MUTATIONS,

@@ -1,6 +1,7 @@
 /** Push targets under publishes, redrives, seeks and pauses (PROTOCOL R28). */
 
 import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { runOf } from '../../../lib/core/groups/offset-runs.ts';
 import type { CallResult } from '../../../lib/core/push/target.ts';
 import type { PushCall } from '../../../lib/ports/push-caller.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
@@ -13,6 +14,7 @@ import { startDueRunners } from '../../../lib/services/push/start-runners.ts';
 import { enforceQueue } from '../../../lib/services/queues/enforce-queue.ts';
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
+import { readStored } from '../../../lib/services/queues/queued-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
@@ -198,13 +200,8 @@ function unfinished(stage: PushStage): readonly string[] {
     .map(({ entry }) => entry.name);
 }
 
-/** The schedule alone must finish every message, and then have nothing left. */
-async function finish(stage: PushStage): Promise<void> {
-  if (!stage.isUnreliable && !stage.hasGivenUp)
-    demand(unfinished(stage).length === 0, 'LEFT_TO_THE_SCHEDULE', () => `${unfinished(stage)}`);
-  // A refusing receiver recovers by itself, and goes on checking its calls.
-  if (!stage.receiver) stage.handler = () => DONE;
-  for (let round = 0; stage.wakeItem !== undefined; round++) {
+async function followSchedule(stage: PushStage, hasWork: () => boolean): Promise<void> {
+  for (let round = 0; hasWork(); round++) {
     demand(round < ROUNDS_MAX, 'WOKEN_FOREVER', () => `${unfinished(stage)}`);
     await stage.calmly(async (instance) => {
       await instance.clock.wait(60_000, signal);
@@ -212,6 +209,15 @@ async function finish(stage: PushStage): Promise<void> {
       await startDueRunners(instance, instance.clock.nowMs() + 1);
     });
   }
+}
+
+/** The schedule alone must finish every message, and then have nothing left. */
+async function finish(stage: PushStage): Promise<void> {
+  if (!stage.isUnreliable && !stage.hasGivenUp)
+    demand(unfinished(stage).length === 0, 'LEFT_TO_THE_SCHEDULE', () => `${unfinished(stage)}`);
+  // A refusing receiver recovers by itself, and goes on checking its calls.
+  if (!stage.receiver) stage.handler = () => DONE;
+  await followSchedule(stage, () => stage.wakeItem !== undefined);
   demand(unfinished(stage).length === 0, 'NEVER_FINISHED', () => `${unfinished(stage)}`);
   if (!isQueue(stage)) return;
   const [{ entry, next, places }] = stage.consumers();
@@ -310,6 +316,43 @@ const RANKED: Omit<Setup, 'isUnreliable'> = {
   result: checked(checkPriorities),
 };
 
+const isBad = (offset: number) => offset % 3 > 0;
+
+/** A bad message fails with its offset as the error, until one of its failures is terminal. */
+const REJECTING: Omit<Setup, 'isUnreliable'> = {
+  groups: () => [],
+  async prepare(instance) {
+    // Unlike a queue, a stream adds no group to the stage.
+    await declareStream(instance, 'dead', {});
+    const settings = { dead_letter_exchange: '', dead_letter_routing_key: 'dead' };
+    await declareQueue(instance, STREAM, { principal, settings });
+    return [queueReference(STREAM)];
+  },
+  result(stage, offsets) {
+    const failures = offsets
+      .filter(isBad)
+      .map((offset) => ({ offset, reason: `${offset}`, terminal: stage.chance.percent(80) }));
+    return { kind: 'done', failures };
+  },
+};
+
+/** The schedule alone must leave one dead letter for each bad message, with its own error. */
+async function finishRejecting(stage: PushStage): Promise<void> {
+  await followSchedule(stage, () => stage.consumers()[0].places.size > 0);
+  await stage.calmly(async (instance) => {
+    const stream = await instance.log.tail('dead');
+    const stored = await Array.fromAsync(
+      readStored(instance.log, { stream }, runOf(0, stream.next)),
+    );
+    const errors = stored
+      .flat()
+      .map(({ record }) => JSON.parse(Buffer.from(record.headers))['x-death'][0].error);
+    const bad = [...Array(stage.consumers()[0].next).keys()].filter(isBad);
+    const code = errors.length > bad.length ? 'COPIED_TWICE' : 'LOST';
+    demand(`${errors.sort((a, b) => a - b)}` === `${bad}`, code, () => `${errors}, not ${bad}`);
+  });
+}
+
 const LATE = { ...CALM, late: 2, lateTwin: 3, repeated: 3, lostAnswer: 2 };
 
 export const PUSH_SCENARIOS: readonly Scenario<PushStage>[] = [
@@ -345,6 +388,15 @@ export const PUSH_SCENARIOS: readonly Scenario<PushStage>[] = [
     ...pushing({ isUnreliable: true, ...RANKED, isPaused: true }),
     cast: [
       { work: resume, clients: 1, rounds: 1 },
+      { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'push-dead-letters',
+    ...pushing({ isUnreliable: true, ...REJECTING }),
+    finish: finishRejecting,
+    cast: [
+      { work: publish, clients: 2, rounds: 3 },
       { work: schedule, clients: 1, rounds: 4 },
     ],
   },

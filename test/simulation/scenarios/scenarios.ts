@@ -4,6 +4,7 @@ import { CRASH_SCENARIOS } from '../delivery/crash-scenarios.ts';
 import { DELIVERY_SCENARIOS } from '../delivery/delivery-scenarios.ts';
 import { FAIR_SCENARIOS } from '../delivery/fair-scenarios.ts';
 import { FAN_OUT_SCENARIO } from '../delivery/fan-out-scenario.ts';
+import { FORWARDING_SCENARIOS } from '../delivery/forwarding-scenarios.ts';
 import { HOLD_SCENARIOS } from '../delivery/hold-scenarios.ts';
 import { PARTITION_CRASH_SCENARIO } from '../delivery/partition-crash-scenario.ts';
 import { POSTPONING_SCENARIO } from '../delivery/postponing-scenario.ts';
@@ -232,6 +233,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...VISIBILITY_SCENARIOS,
   ...RACE_SCENARIOS,
   ...DELIVERY_SCENARIOS,
+  ...FORWARDING_SCENARIOS,
   ...CRASH_SCENARIOS,
   PARTITION_CRASH_SCENARIO,
   ...HOLD_SCENARIOS,

@@ -1,0 +1,73 @@
+/** Terminal nacks that overlap, and wait for each other's dead letters (SPEC DL13, PROTOCOL R24). */
+import { QUEUE_REJECTIONS, settleInQueue } from '../../../lib/services/queues/consume-queue.ts';
+import { forwardOrSchedule } from '../../../lib/services/queues/enforce-queue.ts';
+import { CALM } from '../faults.ts';
+import { demand } from '../oracle/violation.ts';
+import type { Scenario } from '../scenarios/scenario.ts';
+import { hold, publish, redrive, schedule, send, work } from './clients.ts';
+import { COMMON, either, group, queue } from './delivery-scenarios.ts';
+import type { DeliveryStage } from './delivery-stage.ts';
+
+/** Up to 0.7.0, every nack forwards at once, with the same steps. */
+async function forwardWithoutWaiting(stage: DeliveryStage): Promise<void> {
+  await stage.call((instance) => forwardOrSchedule(instance, stage.subject.reference));
+}
+
+async function redriveIfQueue(stage: DeliveryStage): Promise<void> {
+  if (stage.subject.ledger.source.settings.queue) await redrive(stage);
+}
+
+/** When the nack returns, a plan has taken its messages or a check is due. Its clock is true, to tell the latter. */
+async function nackAndCheck(stage: DeliveryStage): Promise<void> {
+  const { reference, ledger } = stage.subject;
+  const { items } = ledger.source;
+  await send(stage, [{}]);
+  await hold(stage);
+  const lease = stage.leases.pop();
+  if (lease === undefined) return;
+  const { claim, offsets } = lease;
+  for (const at of offsets) ledger.requested.add(`deadLetter ${at}`);
+  // Even without faults, a split commit can lock an item until a request fails.
+  let hasFailed = false;
+  const noteFailure = (_, request) =>
+    request().catch((error) => {
+      hasFailed = true;
+      throw error;
+    });
+  await stage.callIntercepted(noteFailure, async (instance) => {
+    const clock = { ...instance.clock, nowMs: () => stage.nowMs() };
+    const request = { claim, selection: { kind: 'all' }, rejection: QUEUE_REJECTIONS.deadLetter };
+    await settleInQueue({ ...instance, clock }, reference.stream, request);
+    const left = offsets.filter((at) => ledger.places.get(at)?.kind === 'dead');
+    const isDue = items.root.leaseDueMs <= stage.nowMs();
+    demand(left.length === 0 || isDue || hasFailed, 'LEFT_TO_THE_SCHEDULE', () => `${left}`);
+  });
+}
+
+export const FORWARDING_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
+  {
+    name: 'forwarding',
+    ...COMMON,
+    ...either(
+      queue(() => ({}), [1, 2]),
+      group(() => ({}), [1, 3]),
+    ),
+    pauseMsEnd: 200,
+    cast: [
+      { work: publish, clients: 2, rounds: 4 },
+      { work: work(['deadLetter']), clients: 4, rounds: 4 },
+      { work: forwardWithoutWaiting, clients: 1, rounds: 6 },
+      { work: redriveIfQueue, clients: 1, rounds: 3 },
+      { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'forwarding-calmly',
+    ...queue(() => ({}), [1]),
+    services: 4,
+    faults: CALM,
+    waitsForResponses: true,
+    pauseMsEnd: 100,
+    cast: [{ work: nackAndCheck, clients: 4, rounds: 2 }],
+  },
+];
