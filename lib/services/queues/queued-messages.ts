@@ -5,6 +5,7 @@ import type { GroupChange } from '../../core/groups/group-change.ts';
 import type { GroupView } from '../../core/groups/group-view.ts';
 import {
   belowOffset,
+  countOf,
   endOfRuns,
   fromOffset,
   hasOffset,
@@ -17,7 +18,7 @@ import type { MessageAttributes } from '../../core/queues/plan-index.ts';
 import { type QueueView, queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
 import type { QueueRules } from '../../core/queues/queue-state.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { LogStore, StoredChunk } from '../../ports/log-store.ts';
+import type { ChunkRange, LogStore, StoredChunk } from '../../ports/log-store.ts';
 import { LostMessages, unavailableError } from '../../ports/store-error.ts';
 import {
   decodeRecord,
@@ -55,6 +56,9 @@ export interface StoredMessage {
 
 /** Messages that one step of a sweep or one plan of dead letters covers. */
 export const STEP_MESSAGES_MAX = 1_000;
+/** Up to this many scattered messages are read without those between them. */
+const SCATTERED_MAX = 64;
+const RUNS_AT_ONCE_MAX = 8;
 const READ_BYTES = 1024 * 1024;
 /** Single publishes take a request each, so a step that has this many messages also ends after this time. */
 const [STEP_MESSAGES_MIN, STEP_READ_MS] = [64, 300];
@@ -68,14 +72,16 @@ export function stepTimer({ clock }: { readonly clock: Clock }): (count: number)
 /** Yields the messages chunk by chunk, omitting lost and trimmed ones. */
 export async function* readStored(
   log: LogStore,
-  { stream: { streamId }, reference }: LoadedGroup,
+  { stream: { streamId, lastChunk, next }, reference }: LoadedGroup,
   runs: OffsetRuns,
 ): AsyncGenerator<readonly StoredMessage[]> {
+  // Where messages are published singly, each one between the runs would cost a read of its own.
+  const skipsGaps = lastChunk === next - 1 && runs.length > 1 && countOf(runs) <= SCATTERED_MAX;
   for (let left = runs; left[0] !== undefined; ) {
     const from = left[0].first;
     const end = offset(endOfRuns(belowOffset(left, from + STEP_MESSAGES_MAX)));
     const range = { streamId, from, end, bytesMax: READ_BYTES, isOneRound: true };
-    const chunks = await readUnlessLost(log, range);
+    const chunks = await (skipsGaps ? readRuns(log, range, left) : readUnlessLost(log, range));
     if (chunks instanceof LostMessages) {
       left = fromOffset(left, Math.max(chunks.end, from + 1));
       continue;
@@ -93,6 +99,33 @@ export async function* readStored(
     if (now.first > from) return now.first;
     throw unavailableError(`offset ${from} is retained but could not be read`);
   }
+}
+
+/** Reads the first runs of the range concurrently. The chunks end before the first message that is still unread. */
+async function readRuns(
+  log: LogStore,
+  range: ChunkRange,
+  runs: OffsetRuns,
+): Promise<readonly StoredChunk[] | LostMessages> {
+  const leading = belowOffset(runs, range.end).slice(0, RUNS_AT_ONCE_MAX);
+  const bytesMax = Math.ceil(range.bytesMax / leading.length);
+  const pages = await Promise.all(
+    leading.map(async ({ first: from, count }) => {
+      const end = offset(from + count);
+      return { end, page: await readUnlessLost(log, { ...range, from, end, bytesMax }) };
+    }),
+  );
+  const chunks: StoredChunk[] = [];
+  let readTo = 0;
+  for (const { end, page } of pages) {
+    if (page instanceof LostMessages) return chunks.length > 0 ? chunks : page;
+    for (const chunk of page) {
+      if (chunk.base + chunk.count > readTo) chunks.push(chunk);
+      readTo = Math.max(readTo, chunk.base + chunk.count);
+    }
+    if (readTo < end) break;
+  }
+  return chunks;
 }
 
 function messagesIn(
