@@ -14,6 +14,7 @@ import { DEDUPLICATED_ROWS } from './deduplicated-rows.ts';
 import { DELAY_ROWS } from './delay-rows.ts';
 import { EVENT_ROWS } from './event-rows.ts';
 import { EXPIRY_ROWS } from './expiry-rows.ts';
+import { FAILURE_ROWS } from './failure-rows.ts';
 import { FAIR_ROWS } from './fair-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { GENERATION_ROWS } from './generation-rows.ts';
@@ -129,6 +130,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...PUSHED_SINGLE_ROWS,
       ...EVENT_ROWS,
       ...EXPIRY_ROWS,
+      ...FAILURE_ROWS,
       ...FAIR_ROWS,
       ...DEDUPLICATED_ROWS,
       ...DELAY_ROWS,
