@@ -10,7 +10,7 @@ import { type BulkMatch, readPart } from './scan-delayed.ts';
 import type { StoredTimer } from './timer-item.ts';
 
 /** For each shard. */
-const SINGLES_MAX = 50;
+const SINGLES_MAX = 32;
 /** As many as the cutoff has copies. */
 const CONCURRENCY = 8;
 /** A cancellation on the shard's item fails any plan in preparation, so a series of them leaves pauses for releases. */
@@ -30,11 +30,12 @@ export async function cancelSelected(
 ): Promise<CancelledPart> {
   const query = { ...scan, singlesMax: SINGLES_MAX, needsIndexes: true };
   const { singles, bulks, next } = await readPart(context.table, query);
+  const cleanups: Promise<void>[] = [];
   const byCutoff: Cancellation[] = [];
   const byShard: Cancellation[] = [];
   for (const one of [
     ...singles.map((timer) => ofSingle(context, timer)),
-    ...bulks.flatMap((match) => ofBulk(context, match)),
+    ...bulks.flatMap((match) => ofBulk(context, match, (cleanup) => cleanups.push(cleanup))),
   ])
     ((await mayUseCutoff(context, one.firstId)) ? byCutoff : byShard).push(one);
   try {
@@ -48,6 +49,8 @@ export async function cancelSelected(
     };
   } catch (error) {
     throw withPossibleEffects(error);
+  } finally {
+    await Promise.all(cleanups);
   }
 }
 
@@ -75,12 +78,16 @@ function ofSingle(context: AwsContext, timer: StoredTimer): Cancellation {
   return { firstId: id, run };
 }
 
-function ofBulk(context: AwsContext, match: BulkMatch): readonly Cancellation[] {
+function ofBulk(
+  context: AwsContext,
+  match: BulkMatch,
+  defer: (cleanup: Promise<void>) => void,
+): readonly Cancellation[] {
   if (match.kind !== 'indexed') return [];
   const { bulk, positions } = match;
   const run = async (): Promise<Outcome> => {
     context.bulkIndexes.set(bulk.key, bulk.index);
-    const removed = await cancelInBulk(context, bulk, positions);
+    const removed = await cancelInBulk(context, bulk, { positions, defer });
     const missed = Array.from(offsetsOf(without(positions, removed)), (at) => bulk.index.idAt(at));
     return { cancelled: countOf(removed), missed };
   };

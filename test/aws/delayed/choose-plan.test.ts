@@ -85,6 +85,17 @@ test('L4 L18: a target that is skipped gets none of its older pointers out of or
   expect(await bodiesIn(shard, 'a')).toEqual([...Array(1_010).fill('1'), ...Array(10).fill('2')]);
 });
 
+test("L18: a process that takes over another's backlog begins with the other targets", async () => {
+  const shard = await openShard();
+  await shard.delay('a', range(0, 100));
+  await shard.delay('b', [200]);
+
+  await shard.releaseAfter(9, shard.another());
+  await shard.releaseAfter(2_000);
+
+  expect(sizesOf(shard)).toEqual(['a10', 'b1', 'a90']);
+});
+
 test('reads the index of a bulk once for all its plans', async () => {
   const reads = [];
   const getMany = (table) => (keys) => {

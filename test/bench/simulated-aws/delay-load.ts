@@ -1,5 +1,7 @@
 /** Loads of delayed messages on a stage, beside a quiet stream of the first shard. A load throws if it breaks a guarantee. */
+import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { listDelayed } from '../../../lib/services/delayed/list-delayed.ts';
+import { cancelSelected, scanDelayed } from '../../../lib/services/delayed/select-delayed.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { sendAtRandom } from './arrivals.ts';
@@ -105,7 +107,41 @@ export async function cancelInBatch(stage, load) {
   });
 }
 
-/** Counts a stream's one message as the client does, beside `count` single ones of another stream in its shard. */
+/** Counts and then cancels `count` messages of next week, as the client does. Each has its own due time. */
+export async function takeBack(stage, load) {
+  const { count, size } = load;
+  const { clock, sleep } = stage;
+  const delays = await numberedDelays(stage, 1);
+  const receipts = [];
+  for (let at = 0; at < count; at += size) {
+    const dueTimes = range(at, at + size).map((ms) => clock.nowMs() + WEEK_MS + ms);
+    receipts.push(...(await delays.prepare(0, dueTimes)));
+    await sleep(1);
+  }
+  const selection = { by: { kind: 'stream', name: delays.names[0] }, due: {}, accepted: {} };
+  async function secondsFor(operation, field: string) {
+    const beganMs = clock.nowMs();
+    let part = {};
+    let total = 0;
+    do {
+      await stage.request(async (api) => {
+        part = await operation(api, ANYONE, { ...selection, listed: 0, positions: part.next });
+        total += part[field];
+      });
+    } while (part.next);
+    if (total !== receipts.length) throw new Error(`${field} is ${total} of ${receipts.length}`);
+    return (clock.nowMs() - beganMs) / SECOND_MS;
+  }
+  return await besideNeighbours(stage, { ...load, delays }, async () => {
+    await sleep(NEIGHBOURS_LEAD_MS);
+    const counting = await secondsFor(scanDelayed, 'count');
+    const cancelling = await secondsFor(cancelSelected, 'cancelled');
+    for (const { message } of receipts) message.state = 'cancelled';
+    return { 'count s': counting, 'cancellation s': cancelling, 'cancelled/s': count / cancelling };
+  });
+}
+
+/** Counts a stream's one message in one request, beside `count` single ones of another stream in its shard. */
 export async function countBeside(stage, { count }) {
   const crowded = await numberedDelays(stage, 1);
   const quiet = await numberedDelays(stage, 1, { prefix: 'quiet' });

@@ -10,6 +10,7 @@ import {
   idleHour,
   measureDelays,
   steady,
+  takeBack,
 } from './delay-load.ts';
 import { worstOfSeeds } from './seeds.ts';
 
@@ -53,6 +54,13 @@ const STEADY_LOADS = {
   'an overload of 900 singles/s': { rate: 900, delaySeconds: 2, seconds: 12 },
 };
 
+const TAKEN_BACK = {
+  '100,000 in requests of 1,000': { count: 100_000, size: 1_000 },
+  '100,000 in requests of 100': { count: 100_000, size: 100 },
+  '5,000 single publishes': { count: 5_000, size: 1 },
+  '20,000 in requests of 100 at layout 11': { count: 20_000, size: 100, layout: 11 },
+};
+
 function row(measure, load) {
   const sized = {
     ...load,
@@ -70,6 +78,8 @@ function* rows() {
     yield [`delays: burst, ${name}`, row(burst, load)];
   for (const [name, load] of Object.entries(STEADY_LOADS))
     yield [`delays: steady, ${name}`, row(steady, { seconds: STEADY_SECONDS, ...load })];
+  for (const [name, load] of Object.entries(TAKEN_BACK))
+    yield [`delays: taking back ${name}`, row(takeBack, load)];
   for (const rate of [25, 50])
     yield [
       `delays: calls, ${rate} cancellations/s within one batch`,

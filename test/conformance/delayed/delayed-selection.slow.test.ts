@@ -140,14 +140,14 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
 
   test('L23: the cursor alone spares what is accepted after the first request', async () => {
     const { delay, listed, cancel } = await open(store);
-    for (const count of [99, 5_100]) await delay('streams/mail', count);
+    for (const count of [40, 5_100]) await delay('streams/mail', count);
     const parts = [await cancel({ stream: 'mail', all: true })];
     const late = await delay('streams/mail', 3, 2 * HOUR_MS);
 
     parts.push(await cancel({ stream: 'mail', all: true, cursor: parts[0].cursor }));
 
     expect(parts.map(({ has_more }) => has_more)).toEqual([true, false]);
-    expect(parts[0].cancelled + parts[1].cancelled).toBe(5_199);
+    expect(parts[0].cancelled + parts[1].cancelled).toBe(5_140);
     expect(await listed({ stream: 'mail' })).toEqual(idsOf(late));
   });
 
