@@ -20,6 +20,7 @@ const BODIES = [
   ['/:group/nack', CLAIMED],
   ['/:group/release', CLAIMED],
   ['/:group/extend', CLAIMED],
+  ['/cancel', { stream: 's', all: true }],
   ['/seek', { from: 'first' }],
   ['/ack', { through: 0 }],
   [':consumer', { next: 0 }],
@@ -120,6 +121,6 @@ function brokenApi(kind: StoreErrorKind, line: string) {
   Object.assign(api.components.schedules, { load: fail, list: fail });
   const { superStreams } = api.components;
   Object.assign(superStreams, { load: fail, recall: fail, list: fail, remove: fail });
-  Object.assign(api.components.timers, { load: fail, list: fail, cancel: fail });
+  Object.assign(api.components.timers, { load: fail, list: fail, scan: fail, cancel: fail });
   return api;
 }

@@ -185,6 +185,13 @@ const REQUESTS: readonly Request[] = (
     ...SUPER_STREAM_REQUESTS,
 
     ['GET /v1/delayed?count=true'],
+    ...[
+      { body: { stream: 's', all: true } },
+      { body: { stream: 's' } },
+      { body: { queue: 'missing', all: true } },
+      { body: ' '.repeat(2 ** 21) },
+      { body: 'a', headers: { 'content-type': 'image/png' } },
+    ].map((call) => ['POST /v1/delayed-selection/cancel', call]),
     [`GET /v1/delayed/${'0'.repeat(44)}`],
     [`DELETE /v1/delayed/${EXAMPLE_ID}`],
     [`DELETE /v1/delayed/${EXAMPLE_ID}?a=1`],

@@ -50,15 +50,9 @@ export const BULK_MUTATIONS: readonly Mutation[] = [
   {
     name: 'cutoff-lowered',
     what: 'lets a slow clock lower the cutoff',
-    scenario: 'cancelling-many',
+    scenario: 'cancelling-late',
     seedsMax: 1_000,
-    patches: [
-      {
-        file: CUTOFF,
-        find: "condition: IS_BELOW_ID, values }; const { item } = await context.table.update(raise, 'monotonic');",
-        replace: "values }; const { item } = await context.table.update(raise, 'hint');",
-      },
-    ],
+    patches: [{ file: CUTOFF, find: 'condition: IS_BELOW_ID, values };', replace: 'values };' }],
   },
   {
     name: 'cancel-in-range',
