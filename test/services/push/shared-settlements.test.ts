@@ -1,5 +1,6 @@
 /** What a runner on the AWS store writes for failed messages. */
 import { expect, test, vi } from 'vitest';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { DONE, failing, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 import { deadTo, newQueue } from '../../support/queues/queue-steps.ts';
 
@@ -62,4 +63,25 @@ test('PU7: new messages behind a due retry get no delivery row', async () => {
   expect(push.texts()).toEqual(['retried', 'retried', 'a b']);
   const runs = changes().flatMap(({ rows = [] }) => rows.flatMap(({ after }) => after?.runs ?? []));
   expect(new Set(runs.map(({ first }) => first))).toEqual(new Set([0]));
+});
+
+test('PU25: a dead letter is forwarded at once although the response of its write is lost', async () => {
+  const push = pushing({ store: 'aws' });
+  const dead = await newQueue(push.api, 'dead');
+  await push.declare(QUEUE, deadTo('dead'));
+  const { groups } = push.api.components;
+  const write = groups.change.bind(groups);
+  const spy = vi.spyOn(groups, 'change').mockImplementation(async (group, change) => {
+    const outcome = await write(group, change);
+    if (!change.rows?.some(({ after }) => after?.state === 'dead')) return outcome;
+    spy.mockRestore();
+    throw unavailableError('the response was lost');
+  });
+  push.handler = (call) => failing(call, ['bad'], { terminal: true });
+  await push.publish(QUEUE, 'bad', 'good');
+  await push.request(`PUT ${QUEUE}/push`, HOOK);
+
+  await push.pass(2_000, 250);
+
+  expect(await dead.texts()).toEqual(['bad']);
 });
