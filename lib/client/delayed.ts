@@ -66,7 +66,7 @@ export class DelayedMessages {
 
   /** In delivery order. */
   async *list(options: DelayedSelection & Omit<ListOptions, 'prefix'> = {}): Listing<DelayedEntry> {
-    const { limit: _, ...selection } = apiFields(options);
+    const { limit: _limit, count: _count, ...selection } = apiFields(options);
     let { limit: left = Number.POSITIVE_INFINITY } = options;
     checkNumbers('limit', left, this.#resource.tools.warn);
     for (let size = FIRST_SEARCH; left > 0; size = Math.min(16 * size, SEARCHED_MAX)) {
@@ -84,14 +84,11 @@ export class DelayedMessages {
     readonly items: readonly DelayedEntry[];
     readonly complete: boolean;
   }> {
-    // The first page of all messages reads little, however many are pending.
-    const isFirstPage = limit <= FIRST_SEARCH && Object.keys(selection).length === 0;
-    const found = isFirstPage
-      ? undefined
-      : await unlessOlderService(
-          selection,
-          searchEarliest<DelayedEntry>(this.#resource, selection, { limit, maxRequests }),
-        );
+    const searching = searchEarliest<DelayedEntry>(this.#resource, selection, {
+      limit,
+      maxRequests,
+    });
+    const found = await unlessOlderService(selection, searching);
     if (found !== undefined) return found;
     const items: DelayedEntry[] = [];
     for await (const entry of this.#resource.list<DelayedEntry>(
@@ -106,7 +103,7 @@ export class DelayedMessages {
   async count(selection: DelayedSelection = {}): Promise<number> {
     const sumParts = async (): Promise<number> => {
       let sum = 0;
-      for await (const { count } of scanParts(this.#resource, () => ({ ...selection })))
+      for await (const { count } of scanParts(this.#resource, () => withoutPaging(selection)))
         sum += count;
       return sum;
     };
@@ -125,7 +122,7 @@ export class DelayedMessages {
       count,
       has_more: hasMore,
       next_due: nextDue,
-    } = await scanPart(this.#resource, selection);
+    } = await scanPart(this.#resource, withoutPaging(selection));
     return {
       count,
       complete: !hasMore,
@@ -159,4 +156,14 @@ export class DelayedMessages {
       .at(id)
       .call('DELETE', { query: options, once: !rejectNull(options).ifExists });
   }
+}
+
+/** A caller may pass the options of a list, which must not lower a count. */
+function withoutPaging(options: DelayedSelection): object {
+  return {
+    ...apiFields({ ...options }),
+    limit: undefined,
+    start_after: undefined,
+    count: undefined,
+  };
 }

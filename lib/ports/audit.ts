@@ -54,7 +54,7 @@ const REMEDIES = {
   exchange: RESTORE,
   'super stream': RESTORE,
   document: RESTORE,
-  'delay shard': RESTORE,
+  'delay shard': `stop all writers, and run varve audit --repair; if it remains, ${RESTORE}`,
   schedule: 'set it again or delete it',
   'push status': 'the next call of the target replaces it',
   'MQTT client': 'delete the queue of its session, if it has one',

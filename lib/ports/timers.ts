@@ -38,8 +38,8 @@ export interface DelayedScan {
   /** Undefined for the first part. */
   readonly positions?: ScanPositions | undefined;
   /**
-   * Lists the messages instead of counting them. If this is finite, the selection must name its targets, and the scan
-   * may omit any message that is not among so many earliest.
+   * Lists the messages instead of counting them. The scan may omit a message that is not among so many earliest of the
+   * named targets, or without those, of its own target, because others can be deleted or hidden from the caller.
    */
   readonly listed?: number;
 }

@@ -147,7 +147,12 @@ async function exclusiveQueue(claims) {
 base('A15: over HTTP, an exclusive queue belongs to its owner and to administrators', async () => {
   const { owner, queue, call, delayed } = await exclusiveQueue();
   const path = `/v1/queues/${queue}`;
-  const reads = [`GET ${path}`, `POST ${path}/get`, `GET /v1/delayed/${delayed}`];
+  const reads = [
+    `GET ${path}`,
+    `POST ${path}/get`,
+    `GET /v1/delayed/${delayed}`,
+    `GET /v1/delayed-selection?queue=${queue}`,
+  ];
   for (const [line, body] of [
     ...reads.map((read) => [read]),
     [`POST ${path}/receive`],
@@ -155,6 +160,7 @@ base('A15: over HTTP, an exclusive queue belongs to its owner and to administrat
     [`PATCH ${path}`, { max_length: 0 }],
     [`DELETE ${path}`],
     [`DELETE /v1/delayed/${delayed}`],
+    ['POST /v1/delayed-selection/cancel', { queue, all: true }],
     ['POST /v1/exchanges/x/bindings', { destination_type: 'queue', destination: queue }],
     [`DELETE /v1/exchanges/x/bindings/queue/${queue}/k`],
   ])
@@ -164,7 +170,12 @@ base('A15: over HTTP, an exclusive queue belongs to its owner and to administrat
     expect((await call('app', line)).status, line).toBe(200);
     expect((await call('other', line, administrator)).status, line).toBe(200);
   }
-  for (const line of ['GET /v1/queues', 'GET /v1/exchanges/x/bindings', 'GET /v1/delayed']) {
+  for (const line of [
+    'GET /v1/queues',
+    'GET /v1/exchanges/x/bindings',
+    'GET /v1/delayed',
+    'GET /v1/delayed-selection?items=true',
+  ]) {
     expect((await call('other', line)).text, line).not.toContain(queue);
     expect((await call('app', line)).text, line).toContain(queue);
     expect((await call('other', line, administrator)).text, line).toContain(queue);

@@ -47,7 +47,7 @@ test('L24: descriptions, the status, questions and a copy show delayed messages'
       '? 3 delayed messages will be dropped too. [y/N]',
     );
   }
-  expect((await varve('status')).out).toContain('Delayed messages: 6');
+  expect((await varve('status')).out).toContain('1 queue; delayed messages: 6');
   expect((await varve('copy s t --create')).err).toContain(
     '3 delayed messages will still arrive in s',
   );
@@ -55,6 +55,18 @@ test('L24: descriptions, the status, questions and a copy show delayed messages'
     'of --queue q (3)? [y/N]',
   );
   expect(await client.delayed.count()).toBe(6);
+});
+
+test('L24: the deletion of an exchange names the messages that wait in it', async () => {
+  const { client, varve } = await withDelayed();
+  await client.exchange('e').declare({ type: 'fanout', delayed: true });
+  await client.exchange('e').publish({ text: 'm', deliverAt: DUE });
+
+  expect((await varve('delayed count --exchange e --all')).out).toBe('count  1');
+  expect((await varve('exchanges delete e')).err).toContain(
+    '1 delayed message will be dropped too',
+  );
+  expect(await varve('exchanges delete e --if-exists')).toMatchObject({ code: 0, err: '' });
 });
 
 test.for([

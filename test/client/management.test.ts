@@ -6,6 +6,9 @@ import { connect } from '../../lib/client/connect.ts';
 import { inProcess } from '../support/api-test.ts';
 import { all, clientOf, fetchOf, interceptedFetch } from '../support/client/client-api.ts';
 
+/** test/upgrade/older-server.test.ts has the client call it. */
+const FOR_OLDER_SERVERS = 'get /v1/delayed';
+
 const test = inProcess('the client calls the API directly');
 const names = async (listing) => (await all(listing)).map(({ name }) => name);
 
@@ -102,6 +105,9 @@ async function useStreams(varve) {
   expect(await varve.delayed.get(id)).toMatchObject({ message: { text: 'later' } });
   expect((await varve.delayed.getMessage(id)).text()).toBe('later');
   await varve.delayed.cancel(id);
+  expect(await varve.delayed.cancelMany({ stream: 'a/b', all: true })).toMatchObject({
+    cancelled: 0,
+  });
   expect(await varve.delayed.count()).toBe(0);
 
   expect(await Array.fromAsync(stream.trace({ offset: 1 }))).toHaveLength(1);
@@ -246,7 +252,11 @@ test.for(
 
     expect(reported).toEqual(sent);
     expect(new Set(sent.map((text) => text.split(' #')[0]))).toEqual(
-      new Set(OPERATIONS.filter(({ canWarn }) => canWarn).map(({ route }) => route)),
+      new Set(
+        OPERATIONS.filter(({ canWarn, route }) => canWarn && route !== FOR_OLDER_SERVERS).map(
+          ({ route }) => route,
+        ),
+      ),
     );
   },
 );
@@ -265,7 +275,7 @@ test('the client calls every operation of the API, except for its documentation'
   const unused = OPERATIONS.filter(({ pattern }) => !calls.some((call) => pattern.test(call))).map(
     ({ route }) => route,
   );
-  expect(unused).toEqual(['get /v1/openapi.json', 'get /v1/docs']);
+  expect(unused).toEqual([FOR_OLDER_SERVERS, 'get /v1/openapi.json', 'get /v1/docs']);
   expect(onWarning).not.toHaveBeenCalled();
 });
 

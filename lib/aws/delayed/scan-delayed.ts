@@ -77,7 +77,9 @@ interface Part {
 export async function scanDelayed(table: Table, scan: DelayedScan): Promise<ScannedPart> {
   const { selection, listed = 0 } = scan;
   const hasRange = Boolean(selection.after || selection.before) || !isUnbounded(selection.accepted);
-  const query = { ...scan, singlesMax: SINGLES_MAX, needsIndexes: listed > 0 || hasRange };
+  // A short list usually needs only its first part.
+  const singlesMax = listed > 0 && !scan.positions ? Math.min(listed, SINGLES_MAX) : SINGLES_MAX;
+  const query = { ...scan, singlesMax, needsIndexes: listed > 0 || hasRange };
   const { singles, bulks, next } = await readPart(table, query);
   const matches: DelayedMatches[] = [
     ...singles.map(({ message }) => ({
@@ -151,7 +153,7 @@ async function scanShard(
   let read = 0;
   let position: string | undefined;
   // Only messages outside the selection leave a page short, so the next one is larger.
-  const pageSize = (): number => Math.min((listed || singlesMax) + 3 * read, SINGLES_MAX) + 1;
+  const pageSize = (): number => Math.min(singlesMax + 3 * read, SINGLES_MAX) + 1;
   for await (const item of queryAll(
     table,
     { k: timerPartition(shard), from, to: before },
@@ -163,7 +165,7 @@ async function scanShard(
     position = timesOf(id);
     if (timer && isSelected(timer)) matches.push(timer);
     // The rest of the shard is later than all of these.
-    if (listed && matches.length === listed) break;
+    if (selection.targets && listed && matches.length === listed) break;
   }
   return { matches };
 }

@@ -78,7 +78,7 @@ async function auditPointers(
     for (const { key, head, target } of states) {
       const hasMoved = !bulks.some((listed) => listed.head === head);
       if (hasMoved || pointed.has(key)) continue;
-      const what = `delayed message ${head} and the rest of its request for ${JSON.stringify(target.name)} are not scheduled; run varve audit --repair`;
+      const what = `delayed message ${head} and the rest of its request for ${JSON.stringify(target.name)} are not scheduled; stop all writers, and run varve audit --repair`;
       watcher.found({ kind: 'dangling', what });
     }
   }

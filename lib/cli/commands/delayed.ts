@@ -45,10 +45,10 @@ export function addDelayed(program: Command, context: Context): void {
     .alias('ls')
     .description('list delayed messages in delivery order')
     .option('--limit <count>', 'list at most this many', integer)
-    .action((options) => printList(context, context.client.delayed.list(options)));
+    .action(({ all: _, ...options }) => printList(context, context.client.delayed.list(options)));
   withSelection(delayed.command('count'))
     .description('count delayed messages')
-    .action(async (options) =>
+    .action(async ({ all: _, ...options }) =>
       context.print({ count: await context.client.delayed.count(options) }),
     );
   delayed
@@ -57,7 +57,6 @@ export function addDelayed(program: Command, context: Context): void {
     .action(async (id) => context.print(await context.client.delayed.get(id)));
   withYes(withSelection(delayed.command('cancel [id]')))
     .description('cancel one delayed message, or a selection')
-    .option('--all', 'all of that stream, queue, exchange or super stream')
     .option('--if-exists', 'succeed if the id was already delivered or cancelled')
     .action((id, flags) =>
       id === undefined ? cancelMany(context, flags) : cancelOne(context, id, flags),
@@ -70,6 +69,7 @@ function withSelection(command: Command): Command {
     .option('--queue <name>', 'only those for this queue')
     .option('--exchange <name>', 'only those for this exchange')
     .option('--super-stream <name>', 'only those for the partitions of this super stream')
+    .option('--all', 'whatever their times; only cancel needs it')
     .option('--accepted-from <time>', 'only those published at or after this RFC 3339 time')
     .option('--accepted-until <time>', 'only those published before this time')
     .option('--due-from <time>', 'only those due at or after this time')

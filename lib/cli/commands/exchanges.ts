@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
+import { delayedNote, FATES } from '../../health/delayed.ts';
 import { collect } from '../../health/loading.ts';
 import { actualKind, kindOf } from '../shared/advice.ts';
 import {
@@ -14,6 +15,7 @@ import {
   withSet,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { look } from '../shared/delayed-look.ts';
 
 export function addExchanges(program: Command, context: Context): void {
   const exchanges = commandGroup(program, 'exchanges', [
@@ -54,7 +56,9 @@ export function addExchanges(program: Command, context: Context): void {
     .argument('<exchange>')
     .description('delete an exchange with its bindings')
     .action(async (name, options) => {
+      const delayed = await look(context, { exchange: name });
       await exchange(name).delete(options);
+      if (delayed.count) context.warn(delayedNote(delayed, FATES.deletion));
       await context.print({ deleted: name });
     });
   exchanges

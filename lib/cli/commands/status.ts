@@ -78,7 +78,7 @@ export function addStatus(program: Command, context: Context): void {
         const columns = 'name kind state backlog inflight retrying dead members problems'.split(
           ' ',
         );
-        await context.write(`${summary}\n${delayedLine(result.delayed, selection)}`);
+        await context.write(`${summary}${delayedTotal(result.delayed, selection)}\n`);
         await context.write(rows.length > 0 ? `\n${table(rows, columns)}\n` : '');
         await context.write(keyTable(work));
         await context.write(consumerTable(consumers));
@@ -89,9 +89,9 @@ export function addStatus(program: Command, context: Context): void {
     });
 }
 
-function delayedLine(delayed: DelayedLook, { prefix }: { readonly prefix?: string }): string {
+function delayedTotal(delayed: DelayedLook, { prefix }: { readonly prefix?: string }): string {
   if (delayed.count === 0) return '';
-  return `Delayed messages${prefix ? ', under any name' : ''}: ${delayedFigure(delayed)}\n`;
+  return `; delayed messages${prefix ? ' under any name' : ''}: ${delayedFigure(delayed)}`;
 }
 
 function requireProgress(work: readonly { name: string; state: string }[]): void {

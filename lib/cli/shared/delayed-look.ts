@@ -11,6 +11,10 @@ import type { Context } from './context.ts';
 
 /** One attempt, so that a failing look does not hold up its command. */
 export function look(context: Context, selection: DelayedSelection): Promise<DelayedLook> {
+  // The command itself reports a wrong name.
+  context.ignoreWarning('ambiguous_name', 'stream');
+  for (const field of ['stream', 'queue', 'exchange', 'super_stream'])
+    context.ignoreWarning('unknown_name', field);
   return lookAtDelayed(context.connect(1), selection);
 }
 

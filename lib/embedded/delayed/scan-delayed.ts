@@ -40,14 +40,16 @@ export class DelayedScanner {
     this.#ofTarget = prepare(database, `place = (${PLACE})`);
   }
 
-  scan({ selection, positions = { 0: '' }, listed = 0 }: DelayedScan): ScannedPart {
+  scan(scan: DelayedScan): ScannedPart {
+    const { selection, positions = { 0: '' } } = scan;
+    const { rowsMax, listed } = limitsOf(scan);
     const { targets, after = '', before, accepted } = selection;
     const statements = targets ? this.#ofTarget : this.#ofAll;
     const sources = [...(targets?.map(({ id }) => id) ?? [null]).entries()];
     const end = before === undefined ? BEYOND_IDS : Buffer.from(before, 'hex');
     const times = { fromMs: accepted.fromMs ?? -Infinity, untilMs: accepted.untilMs ?? Infinity };
     let matches: readonly DelayedMatches[] = [];
-    let rowsLeft = listed > 0 ? LISTED_MAX : COUNTED_MAX;
+    let rowsLeft = rowsMax;
     for (const [source, id] of sources.slice(Number(Object.keys(positions)[0]))) {
       const range = { id, after: resumeAfter(positions[source], after), before: end };
       const extent = statements.extent.get({ ...range, limit: rowsLeft }) ?? {};
@@ -59,6 +61,19 @@ export class DelayedScanner {
     }
     return { matches, next: undefined };
   }
+}
+
+/** Without named targets, any row can be hidden. A short list then examines few rows in its first part, and returns them all. */
+function limitsOf({ selection, positions, listed = 0 }: DelayedScan): {
+  readonly rowsMax: number;
+  readonly listed: number;
+} {
+  if (listed === 0) return { rowsMax: COUNTED_MAX, listed };
+  if (selection.targets) return { rowsMax: LISTED_MAX, listed };
+  return {
+    rowsMax: positions ? LISTED_MAX : Math.min(listed + 1, LISTED_MAX),
+    listed: Number.POSITIVE_INFINITY,
+  };
 }
 
 function prepare(database: DatabaseSync, ofTarget: string): Statements {

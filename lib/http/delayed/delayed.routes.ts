@@ -12,6 +12,7 @@ import {
   type DelayedOwner,
   describeMissing,
   fieldOf,
+  superStreamAdvice,
 } from '../../services/delayed/delayed-owner.ts';
 import {
   cancelDelayed,
@@ -53,7 +54,7 @@ export const delayedRoutes: readonly Route[] = [
     async handle({ principal, components, query, request }) {
       const options = delayedListOptions(query);
       const page = await listReadableDelayed(components, principal, options);
-      if (options.by && page.isOwnerMissing) await warnOfMissing(request, options.by);
+      if (page.items.length === 0) await explainEmpty(request, { ...page, by: options.by });
       return {
         ...serializePage(page, serializeDelayed),
         count: page.count,
@@ -107,15 +108,25 @@ function delayedListOptions(query: z.output<ReturnType<typeof delayedQuerySchema
 }
 
 /** An empty answer must not pass for a destination without delayed messages (SPEC L25). */
-export async function warnOfMissing(
+export async function explainEmpty(
   { components, warnings }: RouteRequest,
-  owner: DelayedOwner,
+  {
+    by,
+    isOwnerMissing,
+  }: { readonly by: DelayedOwner | undefined; readonly isOwnerMissing?: boolean },
 ): Promise<void> {
-  warnings.add(
-    'unknown_name',
-    fieldOf(owner),
-    `no delayed messages were selected, because ${await describeMissing(components, owner)}`,
-  );
+  if (by === undefined) return;
+  const none = 'no delayed messages were selected';
+  if (isOwnerMissing) {
+    warnings.add(
+      'unknown_name',
+      fieldOf(by),
+      `${none}, because ${await describeMissing(components, by)}`,
+    );
+    return;
+  }
+  const advice = fieldOf(by) === 'stream' && (await superStreamAdvice(components, by));
+  if (advice) warnings.add('ambiguous_name', 'stream', `${none} in the stream, but ${advice}`);
 }
 
 export function withBlindCopies(record: WireRecord): WireRecord {

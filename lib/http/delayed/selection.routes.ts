@@ -5,13 +5,15 @@ import { fieldOf } from '../../services/delayed/delayed-owner.ts';
 import { cancelSelected, scanDelayed } from '../../services/delayed/select-delayed.ts';
 import { invalid } from '../../services/shared/log-error.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
+import { lazy } from '../schemas/lazy.ts';
 import { NAME_FORM, timeValue } from '../schemas/log-values.ts';
-import { jsonBody } from '../shared/control-body.ts';
+import { parsedBody } from '../shared/control-body.ts';
+import { validate } from '../shared/query.ts';
 import { defineRoute, json, type Route } from '../shared/route.ts';
 import { warningList } from '../shared/warnings.ts';
-import { serializeDelayed, warnOfMissing } from './delayed.routes.ts';
+import { explainEmpty, serializeDelayed } from './delayed.routes.ts';
 import { delayedEntry } from './delayed.schemas.ts';
-import { parseIdBound, parseSelection } from './selection.ts';
+import { parseIdBound, parseSelection, refusingNullTimes } from './selection.ts';
 
 const EXAMPLE = { stream: 'orders', due_from: '2030-01-31T09:00:00Z' };
 
@@ -45,6 +47,17 @@ const continuation = () => ({
     .describe('If true, repeat the request with `cursor`, even if this part had no messages.'),
   cursor: z.string().optional().describe('Where the next request continues.'),
 });
+
+const cancelBody = lazy(() =>
+  z.strictObject({
+    ...selectionFields(z.union([z.int(), z.string()])),
+    all: z.boolean().optional().describe('Selects every message, instead of a range.'),
+    dry_run: z
+      .boolean()
+      .optional()
+      .describe('Only checks the request, and returns `accepted_until`.'),
+  }),
+);
 
 export const selectionRoutes: readonly Route[] = [
   defineRoute({
@@ -97,7 +110,9 @@ export const selectionRoutes: readonly Route[] = [
         after: parseIdBound('start_after', query.start_after),
         before: parseIdBound('end_before', query.end_before),
       });
-      if (selection.by && part.isOwnerMissing) await warnOfMissing(request, selection.by);
+      const isEmpty = part.count === 0 && !(part.next || query.cursor);
+      if (isEmpty || part.isOwnerMissing)
+        await explainEmpty(request, { ...part, by: selection.by });
       return {
         count: part.count,
         next_due: part.nextDueMs,
@@ -117,17 +132,8 @@ export const selectionRoutes: readonly Route[] = [
     summary: 'Cancel many delayed messages',
     description:
       'Cancels a bounded part of the selection. Name exactly one stream, queue, exchange or super stream, and either `all` or ranges of time. Messages that are accepted after the first request stay. Needs `configure`, or both `read` and `write`. Idempotency keys and deduplication values remain recorded.',
-    body: jsonBody(
-      () =>
-        z.strictObject({
-          ...selectionFields(z.union([z.int(), z.string()])),
-          all: z.boolean().optional().describe('Selects every message, instead of a range.'),
-          dry_run: z
-            .boolean()
-            .optional()
-            .describe('Only checks the request, and returns `accepted_until`.'),
-        }),
-      { example: EXAMPLE },
+    body: parsedBody(cancelBody, { example: EXAMPLE }, (body) =>
+      validate(refusingNullTimes(body?.fields ?? {}), cancelBody()),
     ),
     response: json('One part is cancelled.', () =>
       z.object({

@@ -86,6 +86,14 @@ export function parseSelection(
   };
 }
 
+/** Elsewhere null means absent, but here that would cancel more. JSON has null for an invalid date. */
+export function refusingNullTimes(fields: object): object {
+  for (const [name, value] of Object.entries(fields))
+    if (value === null && /^(?:accepted|due)_(?:from|until)$/.test(name))
+      throw invalid(name, `${name} is null; send a time, or omit the field`);
+  return fields;
+}
+
 function parseRange(name: 'accepted' | 'due', fields: TimeFields): TimeRange {
   const fromMs = parseTime(`${name}_from`, fields);
   const untilMs = parseTime(`${name}_until`, fields);

@@ -36,18 +36,23 @@ export async function targetsOf(
   return partitions.map((one) => ({ kind: 'stream', name: one.name, id: one.streamId }));
 }
 
-/** Says why a name has no delayed messages (SPEC L25). */
-export async function describeMissing(
+/** Undefined unless the caller may have meant a super stream (SPEC L25). */
+export async function superStreamAdvice(
   { superStreams }: Components,
+  { kind, name }: DelayedOwner,
+): Promise<string | undefined> {
+  if (kind === 'super_stream' || !(await superStreams.load(name as string as SuperStreamName)))
+    return undefined;
+  return 'a super stream has that name; select its delayed messages with --super-stream, or with super_stream at /v1/delayed-selection';
+}
+
+export async function describeMissing(
+  components: Components,
   owner: DelayedOwner,
 ): Promise<string> {
-  const { kind, name } = owner;
-  const isSuperStream =
-    kind !== 'super_stream' && (await superStreams.load(name as string as SuperStreamName));
-  const missing = `${fieldOf(owner).replace('_', ' ')} ${quote(name)} does not exist`;
-  return isSuperStream
-    ? `${missing}, but a super stream of that name does; select its delayed messages with --super-stream, or with super_stream in a scan or a cancellation`
-    : missing;
+  const missing = `${fieldOf(owner).replace('_', ' ')} ${quote(owner.name)} does not exist`;
+  const advice = await superStreamAdvice(components, owner);
+  return advice ? `${missing}, but ${advice}` : missing;
 }
 
 export async function ownerNotFound(

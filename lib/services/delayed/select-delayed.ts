@@ -49,8 +49,7 @@ export async function scanDelayed(
   const { matches, next } = await components.timers.scan({
     selection: { targets, accepted, ...dueWithin(due, ids) },
     positions,
-    // Without a target, the earliest messages may all be hidden.
-    listed: by || listed === 0 ? listed : Number.POSITIVE_INFINITY,
+    listed,
   });
   const visible = by ? matches : await withReadableTargets(components, principal, matches);
   return { ...summarize(visible, listed), next, isOwnerMissing: false };

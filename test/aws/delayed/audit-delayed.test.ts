@@ -1,6 +1,7 @@
 /** The audit of a shard's bookkeeping. */
 import { expect, test } from 'vitest';
 import { auditDelayed } from '../../../lib/aws/maintenance/audit-delayed.ts';
+import { repairReleases } from '../../../lib/aws/restore/repair-publishes.ts';
 import { cutoffKey, wakeFlagKey } from '../../../lib/aws/shared/table-key.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { openShard } from './shard-steps.ts';
@@ -29,4 +30,15 @@ test.for([
   await audit();
 
   expect(findings).toEqual([expect.stringMatching(finding)]);
+});
+
+test('L11: the repair removes a damaged wake flag, which stops its shard', async () => {
+  const shard = await openShard();
+  await shard.delay('a', [1]);
+  await damage(wakeFlagKey(0), 'w')(shard.table);
+  expect(await shard.releaseAfter(1)).toMatchObject({ failed: 1 });
+
+  await Array.fromAsync(repairReleases(shard.table));
+
+  expect(await shard.releaseAfter(1)).toMatchObject({ released: 1, failed: 0 });
 });

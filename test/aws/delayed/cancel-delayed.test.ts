@@ -1,5 +1,5 @@
 /** Cancellations beside a release, and beside each other (PROTOCOL R12d). */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { bodiesIn } from '../../contract/delayed/timer-steps.ts';
@@ -73,14 +73,16 @@ test('L10: concurrent cancellations in one bulk pause between their attempts', a
     batch,
     delayed,
   });
-  let attempts = 0;
-  const table = interceptTable(fleet.slow.table, ({ method }, send) => {
-    if (method === 'transact') attempts++;
-    return send();
+  const wait = vi.spyOn(fleet.clock, 'wait');
+  let conflicts = 0;
+  const table = interceptTable(fleet.slow.table, async (_, send) => {
+    const result = await send();
+    if (result?.kind === 'conflict') conflicts++;
+    return result;
   });
   const cancel = ({ id }) => fleet.instance({ ...fleet.slow, table }).timers.cancel(id);
 
   expect(await fleet.run(Promise.all(held.map(cancel)))).toEqual(Array(count).fill(true));
-  // Pauses that double separate the writers in a logarithmic number of attempts.
-  expect(attempts / count).toBeLessThan(Math.log2(count));
+  expect(conflicts).toBeGreaterThan(0);
+  expect(wait).toHaveBeenCalledTimes(conflicts);
 });

@@ -1,8 +1,9 @@
 /** The messages that successive plans of a shard take (PROTOCOL R12, R12e). */
 import { expect, test } from 'vitest';
+import { requestOrphanScan } from '../../../lib/aws/delayed/request-orphan-scan.ts';
 import { bodiesIn } from '../../contract/delayed/timer-steps.ts';
 import { range } from '../../support/read/read-steps.ts';
-import { layoutOf, openShard } from './shard-steps.ts';
+import { layoutOf, openShard, TARGETS } from './shard-steps.ts';
 
 const sizesOf = ({ plans }) =>
   plans.map(({ sendings }) =>
@@ -95,6 +96,39 @@ test("L18: a process that takes over another's backlog begins with the other tar
 
   expect(sizesOf(shard)).toEqual(['a10', 'b1', 'a90']);
 });
+
+test('L5: a bulk whose pointer is seen in two places is planned once', async () => {
+  const shard = await openShard();
+  const ids = await shard.delay('a', range(0, 100));
+  const pointer = await shard.table.get({ k: 'M0', s: ids[0] });
+  await shard.table.put({ item: { ...pointer, s: { S: ids[5] } } }, 'repair');
+
+  await shard.releaseAfter(99);
+
+  expect(await bodiesIn(shard, 'a')).toEqual(range(0, 100).map(String));
+});
+
+test.for([
+  [11, 200],
+  [12, 2],
+])(
+  'L12: in layout %i, a plan for interleaved orphans names %i of them',
+  async ([layout, named]) => {
+    const shard = await openShard({ layout: layoutOf(layout) });
+    await shard.delay(
+      'a',
+      range(0, 100).map((at) => 3 * at),
+    );
+    await shard.clock.advance(1);
+    await shard.delay('a', range(1, 101));
+    await shard.catalog.remove('a', TARGETS.a.id);
+    await requestOrphanScan(shard.table, TARGETS.a.id);
+
+    await shard.timers.dropOrphans({ dropped() {}, signal: new AbortController().signal });
+
+    expect(shard.plans.map(({ count, ids }) => [count, ids.length])).toEqual([[200, named]]);
+  },
+);
 
 test('reads the index of a bulk once for all its plans', async () => {
   const reads = [];

@@ -138,6 +138,42 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
     expect(await listed({ stream: 'mail' })).toEqual(idsOf(all));
   }, 60_000);
 
+  test('L22: a short list passes the messages of a deleted stream in bounded requests', async () => {
+    const { client, delay, listed } = await open(store);
+    await delay('streams/other', 50);
+    const later = await delay('streams/mail', 5, 2 * HOUR_MS);
+    await client.stream('other').delete();
+
+    expect(await client.delayed.search({ limit: 2, maxRequests: 1 })).toMatchObject({
+      complete: false,
+    });
+    expect(await listed({ limit: 2, count: true })).toEqual(idsOf(later).slice(0, 2));
+    expect(await client.delayed.count({ limit: 2, startAfter: 'ff' })).toBe(5);
+  });
+
+  test('L22: a scan of a super stream continues in a later partition', async () => {
+    const { client, delay, listed } = await open(store);
+    await client.superStream('parts').declare({ partitions: 4 });
+    await delay('super-streams/parts', 6_100);
+
+    const ids = await listed({ superStream: 'parts' });
+
+    expect([ids.length, new Set(ids).size]).toEqual([6_100, 6_100]);
+  });
+
+  test('L23: concurrent runs count each message once', async () => {
+    const { api, delay } = await open(store);
+    await delay('streams/mail', 5);
+    const run = () => api.components.timers.cancelSelected({ selection: { accepted: {} } });
+
+    const [first, second] = await Promise.all([run(), run()]);
+
+    expect([
+      first.cancelled + second.cancelled,
+      first.missed.length + second.missed.length,
+    ]).toEqual([5, 5]);
+  });
+
   test('L23: the cursor alone spares what is accepted after the first request', async () => {
     const { delay, listed, cancel } = await open(store);
     for (const count of [40, 5_100]) await delay('streams/mail', count);
@@ -173,7 +209,8 @@ test.each([
   [{ all: true }, { field: 'stream' }],
   [{ stream: 'mail', exchange: 'e', all: true }, { field: 'exchange' }],
   [{ stream: 'mail' }, { field: 'all' }],
-  [{ stream: 'mail', due_from: null, all: false }, { field: 'all' }],
+  [{ stream: 'mail', all: false }, { field: 'all' }],
+  [{ stream: 'mail', due_from: null, due_until: 2e12 }, { field: 'due_from' }],
   [{ stream: 'mail', all: true, due_from: '2020-01-01T00:00Z' }, { field: 'all' }],
   [{ stream: 'mail', due_from: '2020-01-01 09:00' }, { field: 'due_from' }],
   [{ stream: 'mail', accepted_from: '' }, { field: 'accepted_from' }],
@@ -231,5 +268,7 @@ test.each(['/v1/delayed', '/v1/delayed-selection'])(
     for (const field of ['stream', 'queue', 'exchange'])
       expect(await warningsFor(`${field}=mial`)).toMatchObject([{ code: 'unknown_name', field }]);
     expect((await warningsFor('stream=parts'))[0].message).toContain('--super-stream');
+    await client.superStream('mail').declare({ partitions: 2 });
+    expect(await warningsFor('stream=mail')).toMatchObject([{ code: 'ambiguous_name' }]);
   },
 );
