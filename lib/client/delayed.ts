@@ -118,11 +118,14 @@ export class DelayedMessages {
   async look(
     selection: DelayedSelection = {},
   ): Promise<{ readonly count: number; readonly complete: boolean; readonly next_due?: number }> {
-    const {
-      count,
-      has_more: hasMore,
-      next_due: nextDue,
-    } = await scanPart(this.#resource, withoutPaging(selection));
+    const part = await unlessOlderService({}, scanPart(this.#resource, withoutPaging(selection)));
+    if (part === undefined) {
+      // An older service is quick only if it has no delayed messages. The second list checks the permission.
+      const isEmpty = async (of: object): Promise<boolean> =>
+        (await this.#resource.list({ ...of, limit: 1 }).next()).done === true;
+      return { count: 0, complete: (await isEmpty({})) && (await isEmpty(selection)) };
+    }
+    const { count, has_more: hasMore, next_due: nextDue } = part;
     return {
       count,
       complete: !hasMore,

@@ -53,6 +53,7 @@ const OWN_ARGUMENTS = {
 };
 
 const REQUIRED = {
+  'delayed cancel': ['id'],
   apply: ['-f', '-'],
   'streams trim': ['--before', '1'],
   'streams update': ['--max-length', '1'],

@@ -24,7 +24,7 @@ function csvOf(prefix, timeOf) {
 export async function followMailingGuide(url: string, leadMs: number): Promise<void> {
   using folder = temporaryFolder();
   const client = connect({ url });
-  const mail = client.queue('mail');
+  const mail = client.queue('mailings');
   await mail.declare({ idempotencyWindow: '30D' });
   const { held } = await mail.publish([
     { json: { key: 'older' }, delay: leadMs },
@@ -59,7 +59,7 @@ export async function followMailingGuide(url: string, leadMs: number): Promise<v
   expect(stdout).toMatch(/^delayed +25[12], next due /m);
   expect(stdout).toContain(`count  ${ROWS}\n${ROWS} cancelled, 0 already being delivered\n`);
   await expect
-    .poll(() => Array.fromAsync(client.delayed.list({ queue: 'mail' })), {
+    .poll(() => Array.fromAsync(client.delayed.list({ queue: 'mailings' })), {
       timeout: leadMs + 90_000,
       interval: 500,
     })

@@ -55,6 +55,7 @@ test('L22: the client lists and counts the delayed messages of 0.7.0', { timeout
         held.map(({ id }) => id),
       );
     }
+    expect(await delayed.look({ stream: 's' })).toEqual({ count: 0, complete: false });
     await expect(delayed.count({ dueFrom: 2e12 })).rejects.toThrow('due_from needs Varve 0.8.0');
     await expect(delayed.cancelMany({ stream: 's', all: true })).rejects.toThrow(
       'needs Varve 0.8.0',

@@ -2,6 +2,7 @@
  * Reads one bounded part of a selection (SPEC L22). Its sources are the shards, for single messages, and the states of
  * the bulks. Neither moves, so a scan meets each message that stays pending exactly once.
  */
+import { CLOCK_SKEW_MS } from '../../core/clock-skew.ts';
 import { delayedIdPrefix, timesOf } from '../../core/delayed/delayed-id.ts';
 import {
   type DelayedSelection,
@@ -38,17 +39,15 @@ import {
 import { BEYOND_IDS, FIRST_ID, SHARDS, withLiveTargets } from './list-delayed.ts';
 import { createdText, type StoredTimer } from './timer-item.ts';
 
-/** What one part reads at most: items of each shard, states of bulks, and entries of their indexes. */
+/** Limits on the reads of one part: items of each shard, states of bulks, and entries of their indexes. */
 const SHARD_ITEMS_MAX = 5_000;
 const STATES_MAX = 1_000;
 const INDEXED_MAX = 100_000;
 /** A small index counts as this many entries. */
 const INDEX_WEIGHT_MIN = 1_000;
-/** What one part returns at most: single messages of each shard, and listed messages of bulks. */
+/** Limits on its results: single messages of each shard, and listed messages of bulks. */
 const SINGLES_MAX = 1_000;
 const LISTED_MAX = 10_000;
-/** The time in a bulk's key is at least that of its acceptance, by clocks that can differ this much. */
-const CLOCK_SKEW_MS = 120_000;
 
 const BULKS_SOURCE = 'bulks';
 
@@ -173,6 +172,7 @@ async function scanShard(
 async function scanBulks(table: Table, query: PartQuery): Promise<SourcePart<BulkMatch>> {
   const { selection, positions, needsIndexes } = query;
   const { after = '', before = BEYOND_IDS, accepted } = selection;
+  // The time in a bulk's key is at least that of its acceptance, but can be from another clock.
   const earliestMs = Math.max((accepted.fromMs ?? 0) - CLOCK_SKEW_MS, 0);
   const from = resumeAfter(positions?.[BULKS_SOURCE], createdText(delayedIdPrefix(0, earliestMs)));
   const pageSize = (): number => STATES_MAX + 1 - states.length;

@@ -1,5 +1,6 @@
 /** Counts, lists and cancels a selection of delayed messages, one bounded part at a time (SPEC L21-L24). */
 import { type Principal, permits } from '../../core/access/permission.ts';
+import { CLOCK_SKEW_MS } from '../../core/clock-skew.ts';
 import { dueMsOf } from '../../core/delayed/delayed-id.ts';
 import type { DelayedMessage } from '../../core/delayed/delayed-message.ts';
 import { dueWithin, type IdRange, type TimeRange } from '../../core/delayed/delayed-selection.ts';
@@ -12,9 +13,6 @@ import { withReadableTargets } from '../access/readable-lists.ts';
 import type { Components } from '../components.ts';
 import { invalid } from '../shared/log-error.ts';
 import { type DelayedOwner, ownerNotFound, targetsOf } from './delayed-owner.ts';
-
-/** The clock of a release can be this far ahead. */
-const CLOCK_SKEW_MS = 120_000;
 
 export interface SelectionRequest {
   readonly by?: DelayedOwner | undefined;

@@ -220,6 +220,11 @@ export const OPERATIONS = {
   ),
 
   cancelDelayed: trial([...stream, delay], remove('delayed/$id'), delay),
+  cancelSelectedDelayed: trial(
+    [...stream, delay],
+    post('delayed-selection/cancel', { stream: 's', all: true }),
+    delay,
+  ),
   ...named(
     'setSchedule deleteSchedule pauseSchedule',
     lifecycle(stream, setSchedule, ['paused', false, true]),

@@ -31,7 +31,11 @@ test.each(ROUTES)('A18: $operation.id with view', async (route) => {
     });
     if (route.permission === 'open' || allowed.includes(route.operation.id))
       expect(response.status, scope).toBe(200);
-    else if (route.permission === 'authenticated' && !route.path.includes(':'))
+    else if (
+      route.permission === 'authenticated' &&
+      route.method === 'GET' &&
+      !route.path.includes(':')
+    )
       expect(response.json().items, scope).toEqual([]);
     else expect(response.status, scope).toBe(403);
   }
