@@ -83,8 +83,9 @@ test.skipIf(isUnavailable(RELEASE))(
     );
     const { objects } = store.connect();
     const events = (await loadEvents()).slice(0, EVENTS);
+    // The first request decides the table's layout.
+    const { stream_id: streamId } = await (await released.coldStream()).declare({});
     const stream = await current.coldStream();
-    const { stream_id: streamId } = await stream.declare({});
     const stored = await onSlowClock(() => publishConcurrently(current, events));
     const chunks = () => Array.fromAsync(objectNames(objects, chunkPrefix(streamId)));
 
