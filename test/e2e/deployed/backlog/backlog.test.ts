@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { SOON_MS } from '../../../../lib/aws/maintenance/due-work.ts';
 import { signedFetch } from '../../../../lib/client/aws.ts';
 import { connect } from '../../../../lib/client/connect.ts';
+import { STREAM_BYTES_MAX } from '../../../../lib/core/delayed/release-plan.ts';
 import { ownerEnvironment, ownerOf, REGION, STACK } from '../../../../scripts/local/deploy.ts';
 import { type Emulator, startEmulator } from '../../../../scripts/local/emulator.ts';
 import { loadQuakes } from '../../../demo/quakes.ts';
@@ -54,10 +55,12 @@ async function publish(name: string, messages: readonly object[], batch: number)
     await streamOf(name).publish(messages.slice(first, first + batch));
 }
 
-/** More messages than two plans of a release hold. */
+/** The caller can finish one plan of a release before it hands over, so these fill more than two. */
 async function publishDelayed(name: string): Promise<Backlog> {
   const quakes = await loadQuakes();
-  const texts = range(0, 2 * quakes.count).map(quakes.body);
+  const texts: string[] = [];
+  for (let bytes = 0; bytes <= 2 * STREAM_BYTES_MAX; bytes += texts.at(-1).length)
+    texts.push(quakes.body(texts.length));
   await streamOf(name).declare();
   await publish(
     name,
