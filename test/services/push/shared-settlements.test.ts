@@ -48,6 +48,24 @@ test('PU25: calls go on while a dead letter is being forwarded', async () => {
   expect(await dead.texts()).toEqual(['bad']);
 });
 
+test('PU25: a runner that stops waits for the dead letters that it is forwarding', async () => {
+  const { push, dead, start } = await setUp();
+  const { appends } = push.api.components;
+  push.handler = (call) => failing(call, ['bad'], { terminal: true });
+  await push.publish(QUEUE, 'bad');
+  vi.spyOn(appends, 'submit').mockImplementationOnce(async (...given) => {
+    await push.after(2_000, DONE);
+    return await appends.submit(...given);
+  });
+  await start();
+  await push.pass(500);
+  push.beginShutdown();
+  const atEnd = push.hosted.then(() => dead.texts());
+  await push.pass(2_000);
+
+  expect(await atEnd).toEqual(['bad']);
+});
+
 test('PU7: new messages behind a due retry get no delivery row', async () => {
   const { push, start, changes } = await setUp();
   push.handler = (call) => (push.calls.length === 1 ? failing(call, ['retried']) : DONE);

@@ -108,6 +108,18 @@ test('DL13: a nack that requeues neither waits for the forwarder nor races with 
   expect(second).toMatchObject({ hasReturned: true, appends: 0 });
 });
 
+test('DL13: in a folder, a nack that requeues also forwards dead letters that were left', async () => {
+  const { api, queue, dead } = await setUp('embedded');
+  const submit = vi.spyOn(api.components.appends, 'submit');
+  const { claim } = await queue.receive({ max: 1 });
+  submit.mockRejectedValue(unavailableError('the disk is full'));
+  await queue.nack(false);
+  submit.mockRestore();
+  await queue.post('nack', { claim, requeue: true });
+
+  expect(await dead.texts()).toEqual(['b']);
+});
+
 test.each([
   ['in a folder', 'embedded', 0],
   ['beside a plan that is 5 s old', 'aws', 5_000],

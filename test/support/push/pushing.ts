@@ -90,6 +90,7 @@ export function pushing(options: ApiOptions) {
     calls,
     pass,
     shutDown,
+    hosted,
     beginShutdown: () => stop.abort(),
     request,
     texts: () => calls.map(({ texts }) => texts.join(' ')),
