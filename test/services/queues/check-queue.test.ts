@@ -1,7 +1,8 @@
 /** The scheduled check of a queue that never becomes idle. */
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { checkQueue } from '../../../lib/services/queues/check-queue.ts';
-import { createApi } from '../../support/api.ts';
+import { createApi, type LocalApi } from '../../support/api.ts';
 import { deadTo, elapse, newQueue, withBackOff } from '../../support/queues/queue-steps.ts';
 
 async function setUp() {
@@ -21,6 +22,60 @@ test('Q10: superseded schedule items do not accumulate', async () => {
   }
   for (let n = 0; n < 70; n++) await elapse(api, 1_000);
   expect(await groups.dueLeases(2 ** 47, 100)).toHaveLength(1);
+});
+
+test('S27: one check serves all due items of a queue', async () => {
+  const { api, q, groups } = await setUp();
+  await q.receive({ max: 1, lease: 1_000 });
+  await addSpareItems(api, 20);
+  const { mock } = vi.spyOn(groups, 'change');
+  await elapse(api, 1_000);
+  const writes = mock.calls.length;
+
+  const plain = await setUp();
+  await plain.q.receive({ max: 1, lease: 1_000 });
+  const plainWrites = vi.spyOn(plain.groups, 'change').mock.calls;
+  await elapse(plain.api, 1_000);
+
+  expect(writes).toBe(plainWrites.length);
+  expect(await groups.dueLeases(api.clock.nowMs() + 1, 100)).toEqual([]);
+});
+
+/** Such as the conflicts of a write leave. All are earlier than the queue's own item. */
+async function addSpareItems({ components: { groups }, clock }: LocalApi, count: number) {
+  const [own] = await groups.dueLeases(2 ** 47, 1);
+  for (let n = 0; n < count; n++)
+    await groups.postponeDueLease({ ...own, version: '00' }, clock.nowMs() + n);
+}
+
+test('S27: a check that keeps losing to claims goes back to its dead letters', async () => {
+  const { api, q, countDead } = await setUpExpiring();
+  const { groups } = api.components;
+  await api.clock.advance(5_000);
+  await q.publish('later');
+  await api.clock.advance(5_000);
+  const change = groups.change.bind(groups);
+  let hasDied = false;
+  const spy = vi.spyOn(groups, 'change').mockImplementation(async (group, given) => {
+    const { structure } = given;
+    if (!structure?.leaseDueMs || structure.outbox || given.rows || given.claims)
+      return await change(group, given);
+    if (!hasDied) await killWithoutForwarding();
+    return await change(group, { ...given, structure: { ...structure, version: 0 } });
+  });
+  async function killWithoutForwarding() {
+    hasDied = true;
+    const submit = vi.spyOn(api.components.appends, 'submit');
+    submit.mockRejectedValue(unavailableError('throttled'));
+    await q.nack(false);
+    submit.mockRestore();
+  }
+
+  expect(await withBackOff(api, api.expire())).toMatchObject({ isBehind: true });
+  expect(await countDead()).toBe(1);
+  spy.mockRestore();
+  await api.expire();
+  expect(await countDead()).toBe(2);
 });
 
 test('Q10: a concurrent claim does not prevent trimming', async () => {
@@ -67,7 +122,7 @@ test('Q6: a message that arrives just before a check ends expires on time', asyn
     }
     return await change(...args);
   });
-  const isBehind = await checkQueue(api.components, 'q');
+  const outcome = await checkQueue(api.components, 'q');
   await elapse(api, 10_000);
-  expect({ isBehind, dead: await countDead() }).toEqual({ isBehind: true, dead: 1 });
+  expect({ outcome, dead: await countDead() }).toEqual({ outcome: 'more', dead: 1 });
 });

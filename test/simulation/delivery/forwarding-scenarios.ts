@@ -1,10 +1,21 @@
 /** Terminal nacks that overlap, and wait for each other's dead letters (SPEC DL13, PROTOCOL R24). */
+import type { Structure } from '../../../lib/core/groups/group-change.ts';
+import { OpenRows } from '../../../lib/services/groups/open-rows.ts';
 import { QUEUE_REJECTIONS, settleInQueue } from '../../../lib/services/queues/consume-queue.ts';
-import { forwardOrSchedule } from '../../../lib/services/queues/enforce-queue.ts';
+import { DRAIN_MS_MAX, forwardOrSchedule } from '../../../lib/services/queues/enforce-queue.ts';
 import { CALM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
-import { hold, publish, redrive, schedule, send, work } from './clients.ts';
+import {
+  hold,
+  publish,
+  redrive,
+  runSchedule,
+  schedule,
+  scheduleLater,
+  send,
+  work,
+} from './clients.ts';
 import { COMMON, either, group, queue } from './delivery-scenarios.ts';
 import type { DeliveryStage } from './delivery-stage.ts';
 
@@ -44,6 +55,31 @@ async function nackAndCheck(stage: DeliveryStage): Promise<void> {
   });
 }
 
+/** A check that runs out of time at once, and loses each race to schedule its successor. A spare item would hide its loss. */
+async function checkInVain(stage: DeliveryStage): Promise<void> {
+  await stage.pause(stage.chance.below(3_000));
+  const leavesSpares = stage.chance.below(2) === 0;
+  await stage.call((instance) => {
+    const { clock, groups } = instance;
+    let skippedMs = 0;
+    const elapsedMs = () => {
+      skippedMs += DRAIN_MS_MAX;
+      return clock.elapsedMs() + skippedMs;
+    };
+    const change = async (group, given) => {
+      if (!given.structure?.leaseDueMs) return await groups.change(group, given);
+      if (leavesSpares) await groups.change(group, { ...given, structure: stale(given.structure) });
+      return { kind: 'conflict' };
+    };
+    const openRows = new OpenRows({ ...groups, change });
+    return runSchedule({ ...instance, clock: { ...clock, elapsedMs }, openRows });
+  });
+}
+
+function stale(structure: Structure): Structure {
+  return { ...structure, version: structure.version - 1 };
+}
+
 export const FORWARDING_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
   {
     name: 'forwarding',
@@ -69,5 +105,16 @@ export const FORWARDING_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
     waitsForResponses: true,
     pauseMsEnd: 100,
     cast: [{ work: nackAndCheck, clients: 4, rounds: 2 }],
+  },
+  {
+    name: 'contested-checks',
+    ...COMMON,
+    ...queue((chance) => ({ message_ttl: 500 + chance.below(3_000) })),
+    cast: [
+      { work: publish, clients: 1, rounds: 3 },
+      { work: work(['deadLetter']), clients: 1, rounds: 2 },
+      { work: checkInVain, clients: 2, rounds: 4 },
+      { work: scheduleLater, clients: 1, rounds: 2 },
+    ],
   },
 ];
