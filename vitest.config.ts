@@ -5,7 +5,10 @@ import { SHARED_OPTIONS } from './test/support/vitest-options.ts';
 /** They change globals or start many threads. */
 const ISOLATED = ['test/functions/**/*.test.ts', 'test/contract/thread-*.test.ts'];
 /** `vi.mock` needs Vite's module runner and a fresh module cache. */
-const MOCKING = ['test/aws/shared/table-layout.test.ts', 'test/aws/restore/take-over.test.ts'];
+const MOCKING = [
+  'test/aws/shared/table-layout.test.ts',
+  'test/aws/restore/{take-over,restore-sequences}.test.ts',
+];
 /** A worker's heap grows with each file, and a large one slows down every later test, so these get their own workers. */
 const COSTLY = ['test/**/*.{slow,full}.test.ts', 'test/{combinations,services}/**/*.test.ts'];
 

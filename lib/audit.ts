@@ -16,10 +16,15 @@ import type { Audit, AuditCounts, AuditFinding, AuditKind } from './ports/audit.
 import type { Clock } from './ports/clock.ts';
 import { createSystemClock } from './process/system-clock.ts';
 import { createSystemRandom } from './process/system-random.ts';
+import { asFields } from './wire/fields.ts';
 
 /** Per kind. Further findings are only counted. */
 const PRINTED_MAX = 100;
 const PROGRESS_EVERY_MS = 5_000;
+const MISSING_RESOURCES: ReadonlyMap<unknown, 'bucket' | 'table'> = new Map([
+  ['NoSuchBucket', 'bucket'],
+  ['ResourceNotFoundException', 'table'],
+]);
 
 async function main(): Promise<number> {
   const {
@@ -53,9 +58,19 @@ async function main(): Promise<number> {
     const steps = repair ? audit.repair(pointMs) : ((await takeOver?.()) ?? []);
     for await (const done of steps) output.write(`repaired: ${printable(done)}\n`);
     return await report(audit, clock, { json, skips, repair });
+  } catch (error) {
+    throw nameMissingResource(error, parsed.store);
   } finally {
     close();
   }
+}
+
+/** The errors of AWS name neither the table nor the bucket. */
+function nameMissingResource(error: unknown, store: StoreConfig): unknown {
+  const kind = MISSING_RESOURCES.get(asFields(asFields(error)['cause'])['name']);
+  if (kind === undefined || store.kind !== 'aws') return error;
+  const subject = `${kind} ${JSON.stringify(store[kind])}`;
+  return new Error(`${subject} does not exist; check --${kind} and AWS_REGION`, { cause: error });
 }
 
 function requireTableRepair(flag: string, isRepair: boolean, store: StoreConfig): void {

@@ -81,11 +81,13 @@ test('the restore procedure stops every function of the stage and no other, and 
     }
   writeFileSync(at('functions', 'varve-prod-Checkout'), 'VARVE_URL=url');
   writeFileSync(at('limits', 'varve-prod-api'), '50\n');
-  const run = (title, BUCKET = 'prod-bucket') =>
+  const spawnBlock = (title, BUCKET = 'prod-bucket') =>
     spawnSync('sh', ['-c', guideBlock('docs/restore.md', title)], {
       cwd: folder.path,
       env: { PATH: `${folder.path}:${process.env.PATH}`, BUCKET },
-    }).status;
+      encoding: 'utf8',
+    });
+  const run = (title, bucket?: string) => spawnBlock(title, bucket).status;
   const limits = () =>
     readdirSync(at('limits')).map((name) => `${name} ${read(at('limits', name))}`);
 
@@ -94,6 +96,16 @@ test('the restore procedure stops every function of the stage and no other, and 
   expect(limits()).toEqual(NAMES.map((name) => `varve-prod-${name} 0\n`));
   expect(run('start')).toBe(0);
   expect(limits()).toEqual(['varve-prod-api 50\n']);
+
+  expect(spawnBlock('start')).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('go to the folder'),
+  });
+  writeFileSync(at('limits', 'varve-prod-api'), '0\n');
+  run('stop');
+  const { stdout } = spawnBlock('start');
+  expect(stdout).toContain('varve-prod-api stays stopped');
+  expect(stdout).not.toContain('started varve-prod-api');
 });
 
 test('no other page has its own commands to stop the functions', () => {

@@ -12,9 +12,11 @@ import {
 import {
   isUnrepairedCopy,
   loadStanding,
+  mayUse,
+  type Placement,
+  recordedBucket,
   type Standing,
   unreplacedOriginals,
-  usesOtherBucket,
 } from './table-standing.ts';
 
 /** A table whose maintenance ran this recently is in use. */
@@ -61,8 +63,10 @@ export interface TakeOverPlan extends Family {
   readonly decision: Decision;
   /** The table itself was replaced, and is to serve again. */
   readonly isReturn: boolean;
-  /** After a refusal, the tables that a repeated repair should try to replace. Undefined if the original is unknown. */
-  readonly pending: readonly string[] | undefined;
+  /** The table's originals in all buckets, before the takeover. Undefined if the original is unknown. */
+  readonly pending: readonly Placement[] | undefined;
+  /** The bucket that the table records. */
+  readonly ownBucket: string | undefined;
 }
 
 /** Throws if the table must not even be repaired. */
@@ -82,18 +86,24 @@ export async function planTakeOver(
   if (isReturn && request.replaces.length === 0) throw new ReplacedTable(successor);
   if (!isReturn) await refuseIfMarked(context, standing, request);
 
-  const known = [...new Set(unreplacedOriginals(standing, name))].filter((one) => one !== name);
+  const known = unreplacedOriginals(standing, name);
   // A clone has a bucket of its own, and its originals still serve from theirs.
-  const sharing = usesOtherBucket(standing, bucket) ? [] : known;
+  const sharing = known.filter((one) => mayUse(one, bucket)).map((one) => one.name);
   const originals = [...new Set([...sharing, ...request.replaces])].filter((one) => one !== name);
-  const family = { self, originals };
+  const ownBucket = recordedBucket(standing, name);
+  const plan = { self, originals, isReturn, ownBucket };
   if (standing.storedName === undefined && originals.length === 0)
-    return { ...family, isReturn, decision: UNKNOWN_ORIGINAL, pending: undefined };
+    return { ...plan, decision: UNKNOWN_ORIGINAL, pending: undefined };
+  const original = sharing[0] ?? known[0]?.name;
   // The record of a returning table shows that this is its bucket.
-  const wrongBucket = isReturn ? undefined : judgeBucket(context, standing, request);
-  const decision = wrongBucket ?? (await findOwners(context, family, request));
+  const wrongBucket = isReturn ? undefined : judgeBucket(context, { ownBucket, original }, request);
+  const decision =
+    wrongBucket ??
+    (await judgeWithoutOriginals(context, { ...plan, known }, request)) ??
+    (await findOwners(context, plan, request));
   // A name that was refused may be a mistake, so it is kept only if the table knows no original.
-  return { ...family, isReturn, decision, pending: known.length > 0 ? known : originals };
+  const named = originals.map((one) => ({ name: one, bucket: ownBucket }));
+  return { ...plan, decision, pending: known.length > 0 ? known : named };
 }
 
 function refused(reason: string): Refusal {
@@ -124,16 +134,33 @@ async function refuseIfMarked(
 
 function judgeBucket(
   { name, bucket }: TakeOverContext,
-  standing: Standing,
+  { ownBucket, original }: Readonly<Record<'ownBucket' | 'original', string | undefined>>,
   { replaces }: TakeOverRequest,
 ): Refusal | undefined {
-  const [original] = unreplacedOriginals(standing, name);
   const isConfirmed = original === undefined ? replaces.length > 0 : replaces.includes(original);
-  if (isConfirmed || !usesOtherBucket(standing, bucket)) return undefined;
-  const mismatch = `table ${name} belongs to the bucket ${standing.storedBucket}, not ${bucket}; check --bucket and --table`;
+  if (isConfirmed || mayUse({ bucket: ownBucket }, bucket)) return undefined;
+  const mismatch = `table ${name} belongs to the bucket ${ownBucket}, not ${bucket}; check --bucket and --table`;
   if (original === undefined) return refused(mismatch);
   return refused(
     `${mismatch}. If ${bucket} is a copy of that bucket, and table ${original} must never serve again, add --replaces ${original}`,
+  );
+}
+
+/** A table that has taken over has no original in its bucket either, and its command can be repeated. */
+async function judgeWithoutOriginals(
+  { objects, bucket }: TakeOverContext,
+  { self, originals, known: [elsewhere] }: Family & { readonly known: readonly Placement[] },
+  { isRequired }: TakeOverRequest,
+): Promise<Refusal | undefined> {
+  const isExpected = isRequired || elsewhere !== undefined;
+  if (originals.length > 0 || !isExpected || (await hasPredecessor(objects, self)))
+    return undefined;
+  if (elsewhere === undefined)
+    return refused(
+      `table ${self.name} is no copy of another table; set --table to the restored table, or omit --take-over if that has its original's name`,
+    );
+  return refused(
+    `the original of table ${self.name} belongs to the bucket ${elsewhere.bucket}, not ${bucket}; if table ${elsewhere.name} must never serve again, add --replaces ${elsewhere.name}`,
   );
 }
 
@@ -144,10 +171,6 @@ async function findOwners(
   request: TakeOverRequest,
 ): Promise<Decision> {
   const { objects } = context;
-  if (request.isRequired && originals.length === 0 && !(await hasPredecessor(objects, self)))
-    return refused(
-      `table ${self.name} is no copy of another table; set --table to the restored table, or omit --take-over if that has its original's name`,
-    );
   const owners = new Map<string, TableIdentity>();
   for (const name of [self.name, ...originals]) {
     const { owner, cycle } = await loadSuccession(objects, { ...self, name });
