@@ -137,7 +137,7 @@ export class Varve extends VarveStage {
     if (assist === false) remove();
     if (assist !== undefined) return;
 
-    resources.lookedUp.clear();
+    resources.startWatching();
     const visit = (visited: Construct) => {
       const adapted = visited === resources && hasAssist() && findAdaptedAlone(resources);
       if (!adapted) return;

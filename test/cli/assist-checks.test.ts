@@ -1,4 +1,5 @@
 /** What `varve doctor` says about `assist`, also on a stage of a release without it. */
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { wiringChecks } from '../../lib/cli/stage/wiring-checks.ts';
 import { denied, fakeStage, xml } from './fake-account.ts';
@@ -23,7 +24,7 @@ function describeFunction(name: string, { isOlder, deleted, reserved }: StageSta
   };
 }
 
-async function statusesOf(state: StageState): Promise<Record<string, string>> {
+function findingsOf(state: StageState) {
   const stage = fakeStage((action, input) => {
     const name = /functions\/varve-prod-(\w+)$/.exec(action)?.[1];
     if (name) return describeFunction(name, state);
@@ -31,7 +32,11 @@ async function statusesOf(state: StageState): Promise<Record<string, string>> {
     const call = `${input.PolicySourceArn} ${input['ResourceArns.member.1'].split('-').at(-1)}`;
     return xml({ EvalDecision: call === state.forbidden ? 'implicitDeny' : 'allowed' });
   });
-  const findings = await Array.fromAsync(wiringChecks(stage));
+  return Array.fromAsync(wiringChecks(stage));
+}
+
+async function statusesOf(state: StageState): Promise<Record<string, string>> {
+  const findings = await findingsOf(state);
   return Object.fromEntries(findings.map(({ name, status }) => [name, status]));
 }
 
@@ -51,3 +56,13 @@ test.each<[StageState, string, string]>([
     'waking push': 'passed',
   });
 });
+
+test.each([{ isOlder: true }, { reserved: 0 }])(
+  "DR1: with %j, it states the manual's ceiling of a stage without assist",
+  async (state) => {
+    const [, ceiling] = /(\d+) \[without `assist`\]/.exec(readFileSync('docs/capacity.md', 'utf8'));
+    const { detail } = (await findingsOf(state)).find(({ name }) => name === 'function assist');
+
+    expect(detail).toContain(`${ceiling} publishes a second`);
+  },
+);

@@ -1,7 +1,14 @@
 /** An application from before `assist` gets no function that lacks its changes, and no new finding of cdk-nag 2. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { App, aws_lambda as lambda, Stack, Tags } from 'aws-cdk-lib';
+import {
+  App,
+  CfnOutput,
+  CfnWaitConditionHandle,
+  aws_lambda as lambda,
+  Stack,
+  Tags,
+} from 'aws-cdk-lib';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Varve } from '../../lib/cdk/varve.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
@@ -75,6 +82,38 @@ test.for(['MaintainRole', 'DeliverLambdaFunction', 'MaintainLogGroup'])(
     expect(notes).toMatchObject([{ type: 'aws:cdk:info', data: expect.stringContaining(id) }]);
   },
 );
+
+const output = (read) => (stack, resource) =>
+  new CfnOutput(stack, 'Out', { value: read(resource) });
+const handle = (stack) => new CfnWaitConditionHandle(stack, 'Handle');
+
+test.for([
+  ['the name', 'LogGroup', output((one) => one.ref), ['LogGroup']],
+  ['an attribute', 'Role', output((one) => one.attrArn), ['Role']],
+  ['getAtt', 'Role', output((one) => one.getAtt('Arn').toString()), ['Role']],
+  ['the name', 'LambdaFunction', output((one) => one.ref), ['LambdaFunction', 'LogGroup', 'Role']],
+  [
+    'a dependency',
+    'LogGroup',
+    (stack, one) => handle(stack).addResourceDependency(one),
+    ['LogGroup'],
+  ],
+  ['the node', 'LogGroup', (stack, one) => handle(stack).node.addDependency(one), ['LogGroup']],
+])('CDK6: a reference to %s of its %s keeps only what it needs', ([, part, refer, kept]) => {
+  const varve = createStage();
+  refer(Stack.of(varve), varve.resources.node.findChild(`Assist${part}`));
+  varve.resources.getResource('MaintainLambdaFunction');
+
+  const { text, notes } = synthesize(varve);
+
+  const ids = Object.keys(JSON.parse(text).Resources);
+  expect(new Set(ids.flatMap((id) => /Assist([A-Za-z]+[a-z])/.exec(id)?.[1] ?? []))).toEqual(
+    new Set(kept),
+  );
+  expect(ids).toEqual(expect.arrayContaining(text.match(/VarveStackAssist\w*/g)));
+  expect(text).not.toMatch(/VARVE_ASSIST_FUNCTION|:varve-prod-assist/);
+  expect(notes).toHaveLength(1);
+});
 
 test('CDK6: a suppression by path counts as a use', () => {
   const varve = createStage();

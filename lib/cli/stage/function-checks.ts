@@ -14,6 +14,7 @@ import {
 
 const RECREATE = `create it again: ${REPAIR}`;
 export const WITHOUT_ASSIST = passed('this stage does not use assist, which came with 0.7.0');
+const ALONE = 'maintain packs and collects only about 400 publishes a second';
 
 /** A stack that enables the function exports `output`. */
 const OPTIONAL_FUNCTIONS = [
@@ -37,12 +38,12 @@ export async function* functionChecks(stage: Stage): AsyncGenerator<Finding> {
 
 /** A reserved concurrency of 0 is how an operator turns the function off. */
 async function assist(stage: Stage): Promise<Outcome> {
-  if (!(await stage.usesAssist())) return WITHOUT_ASSIST;
+  if (!(await stage.usesAssist())) return passed(`${WITHOUT_ASSIST.detail}, so ${ALONE}`);
   const name = `${stage.name}-assist`;
   const isStopped = (await stage.find(name))?.Concurrency?.ReservedConcurrentExecutions === 0;
   if (!isStopped) return runnable(stage, name, RECREATE);
   return warning(
-    `${name} has a reserved concurrency of 0, so maintain and deliver clear a backlog alone`,
+    `${name} has a reserved concurrency of 0, so maintain and deliver clear a backlog alone; ${ALONE}`,
     `unless you intend that, run ${startCommand(stage, name)}`,
   );
 }
