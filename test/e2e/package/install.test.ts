@@ -123,6 +123,27 @@ describe('from a tarball', () => {
 
   test('serves and imports', () => checkInstallation('tarball'));
 
+  fullTest('takes under 90 MB without the lock file, with one copy of the SDK core', async () => {
+    const kib = Number.parseInt(await sh('tarball', 'du -sk node_modules'), 10);
+    const copies = await sh('tarball', 'find node_modules -path "*/@smithy/core/package.json"');
+
+    expect(kib * 1024).toBeLessThan(90_000_000);
+    expect(copies).toBe('node_modules/@smithy/core/package.json');
+  });
+
+  test('its commands for a server load no AWS SDK, which can need a newer Node', async () => {
+    const { url } = await serve('tarball');
+    writeFileSync(
+      at('tarball/no-sdk.mjs'),
+      `export const resolve = (name, context, next) =>
+        /^@(aws-sdk|smithy)\\//.test(name) ? Promise.reject(new Error(name)) : next(name, context);`,
+    );
+    const NODE_OPTIONS = `--no-warnings --experimental-loader=${at('tarball/no-sdk.mjs')}`;
+    const commands = 'varve publish plain hello --create; varve status; varve dev --help';
+
+    expect(await varve(commands, { NODE_OPTIONS, VARVE_URL: url })).toContain('1 message');
+  });
+
   fullTest('CP2: 300,000 events move to four partitions across a SIGKILL', async () => {
     const { url } = await serve('tarball');
     const program = at('tarball/node_modules/.bin/varve');
