@@ -1,8 +1,9 @@
 /** The audit of a shard's bookkeeping. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { auditDelayed } from '../../../lib/aws/maintenance/audit-delayed.ts';
 import { repairReleases } from '../../../lib/aws/restore/repair-publishes.ts';
 import { cutoffKey, wakeFlagKey } from '../../../lib/aws/shared/table-key.ts';
+import { interceptTable } from '../../simulation/scenarios/intercept.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { openShard } from './shard-steps.ts';
 
@@ -30,6 +31,21 @@ test.for([
   await audit();
 
   expect(findings).toEqual([expect.stringMatching(finding)]);
+});
+
+test('L5: a release during the audit, which moves a pointer, is no finding', async () => {
+  const shard = await openShard();
+  await shard.delay('a', range(0, 100));
+  const table = interceptTable(shard.table, async ({ method }, send) => {
+    if (method === 'transactGet') await shard.releaseAfter(49);
+    return await send();
+  });
+  const found = vi.fn();
+
+  await auditDelayed({ ...shard, table }, { found }, new AbortController().signal);
+
+  expect(await shard.timers.count()).toBe(50);
+  expect(found).not.toHaveBeenCalled();
 });
 
 test('L11: the repair removes a damaged wake flag, which stops its shard', async () => {

@@ -1,5 +1,6 @@
 /** Cancellations beside a release, and beside each other (PROTOCOL R12d). */
 import { expect, test, vi } from 'vitest';
+import { planDueMessages } from '../../../lib/services/delayed/release-due.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { bodiesIn } from '../../contract/delayed/timer-steps.ts';
@@ -85,4 +86,43 @@ test('L10: concurrent cancellations in one bulk pause between their attempts', a
   expect(await fleet.run(Promise.all(held.map(cancel)))).toEqual(Array(count).fill(true));
   expect(conflicts).toBeGreaterThan(0);
   expect(wait).toHaveBeenCalledTimes(conflicts);
+});
+
+test('L10: a cancellation that keeps colliding in its bulk gives up after 10 s', async () => {
+  const fleet = createFleet(1);
+  const delay = { kind: 'after', ms: 1e9 };
+  const delayed = range(0, 10).map((index) => ({ index, field: 'delay_ms', delay }));
+  const batch = batchOf(...Array(10).fill('m'));
+  const request = { stream: 's', create: true, batch, delayed };
+  const { held } = await publishMessages(fleet.setUp, request);
+  const attemptsMs = [];
+  const table = interceptTable(fleet.slow.table, async ({ method }, send) => {
+    if (method !== 'transact') return await send();
+    attemptsMs.push(fleet.clock.elapsedMs());
+    return { kind: 'conflict', steps: [{ conditionFailed: false }, { conditionFailed: true }] };
+  });
+  const cancel = fleet.instance({ ...fleet.slow, table }).timers.cancel(held[0].id);
+
+  await expect(fleet.run(cancel)).rejects.toThrow('changes to these delayed messages');
+  expect(attemptsMs.at(-1) - attemptsMs[0]).toBeLessThanOrEqual(10_000);
+});
+
+test('L10: a plan keeps no cancelled record of a bulk in memory', async () => {
+  const shard = await openShard();
+  const ids = await shard.delay('a', range(0, 100));
+  for (const id of ids.slice(1, -1)) await shard.timers.cancel(id);
+  const records = [];
+
+  await shard.timers.release({
+    nowMs: () => shard.clock.nowMs() + 100,
+    plan(due) {
+      records.push(...due.map(({ record }) => record));
+      return planDueMessages({ layout: layoutOf(12), ...shard }, due);
+    },
+    released() {},
+    signal: new AbortController().signal,
+  });
+
+  expect(records).toHaveLength(2);
+  for (const { buffer, length } of records) expect(buffer.byteLength).toBe(length);
 });
