@@ -17,6 +17,7 @@ import { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { FolderUptime } from './maintenance/folder-uptime.ts';
 import { HistorySample } from './maintenance/history-sample.ts';
 import { LeftoverFiles } from './maintenance/leftover-files.ts';
+import { countRemovals } from './maintenance/removal-queue.ts';
 import { createMaintenance, type PackingDependencies } from './maintenance/store-maintenance.ts';
 import { Sweeper } from './maintenance/sweeper.ts';
 import { UptimeTable } from './maintenance/uptime-table.ts';
@@ -96,7 +97,7 @@ export async function openFolder(options: FolderOptions): Promise<EmbeddedStore>
     await requireMatchingFiles(reading, folder);
     const packing = {
       ...openPacking(lock.location, reading, options),
-      ...createMetrics(options),
+      ...createMetrics(reading, options),
       ballast,
     };
     return assemble({ writer, sweeper, latest, reading, packing, resources }, options);
@@ -149,7 +150,7 @@ interface FaultCounts {
   damaged(): void;
 }
 
-function createMetrics({ meter, folder }: FolderOptions): FaultCounts {
+function createMetrics(reading: DatabaseSync, { meter, folder }: FolderOptions): FaultCounts {
   const lost = meter?.counter({
     name: 'varve_lost_objects_total',
     help: 'Reads that met a missing segment file or skipped damage.',
@@ -165,6 +166,14 @@ function createMetrics({ meter, folder }: FolderOptions): FaultCounts {
       kind: 'gauge',
     },
     () => diskSpace(folder).free,
+  );
+  meter?.reading(
+    {
+      name: 'varve_pending_removals',
+      help: 'Deletions, trims and packed segments whose storage is not yet reclaimed.',
+      kind: 'gauge',
+    },
+    () => countRemovals(reading),
   );
   return { lost: () => lost?.add(1), damaged: () => faults?.add(1) };
 }

@@ -1,7 +1,7 @@
 /**
  * A durable queue of deletions: data of deleted streams and dropped segments (SPEC T1, T11, T13), runs of packed
  * segments, excess consumer offsets (SPEC C6) and expired idempotency keys (SPEC M9). Callers enqueue work inside the
- * transaction that makes it necessary. It runs in bounded steps between commits.
+ * transaction that makes it necessary. It runs in bounded steps between commits, and streams take turns (SPEC FL1).
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { ConsumerRows } from '../consumers/consumer-table.ts';
@@ -13,10 +13,13 @@ import type { SegmentFiles } from '../segments/segment-files.ts';
 import { integerOf, type Row, textOf } from '../sqlite/row-values.ts';
 import { transact } from '../sqlite/transaction.ts';
 
-/** A step blocks commits, so it is limited to about 10 ms. */
+/** A step blocks commits, so one stream's part of it is limited to about 10 ms. */
 const STEP_RUNS_MAX = 256;
 const STEP_BYTES_MAX = 16 * 1024 * 1024;
 const STEP_SEGMENTS_MAX = 1024;
+
+/** The streams that share a step, and so a sync. */
+const STEP_STREAMS_MAX = 64;
 
 /** Above every offset. */
 const ALL = Number.MAX_SAFE_INTEGER;
@@ -26,6 +29,15 @@ export interface RemovalOptions {
   readonly files?: SegmentFiles;
   /** Called when work is enqueued, before the transaction commits. */
   enqueued?(): void;
+}
+
+/** NaN if the queue cannot be read, because a failed disk must not hide the other metrics. */
+export function countRemovals(database: DatabaseSync): number {
+  try {
+    return Number(database.prepare('SELECT count(*) AS count FROM removal').get()?.['count']);
+  } catch {
+    return Number.NaN;
+  }
 }
 
 export class RemovalQueue {
@@ -47,6 +59,9 @@ export class RemovalQueue {
   readonly #values: RecordedValueTable;
   readonly #keys: IdempotencyKeyTable;
   readonly #records: RoutingRecordTable;
+  /** The streams whose last turn failed. */
+  readonly #failing = new Set<number>();
+  #lastServed = -ALL;
 
   constructor(database: DatabaseSync, options: RemovalOptions = {}) {
     this.#database = database;
@@ -55,7 +70,7 @@ export class RemovalQueue {
     this.#consumers = new ConsumerRows(database);
     this.#groups = new GroupRemovals(database);
     this.#put = database.prepare('INSERT OR REPLACE INTO removal VALUES (?, ?, ?, ?)');
-    this.#next = database.prepare('SELECT * FROM removal LIMIT 1');
+    this.#next = database.prepare('SELECT * FROM removal WHERE stream > ? ORDER BY stream LIMIT 1');
     this.#drop = database.prepare(
       'DELETE FROM removal WHERE stream = ? AND kind = ? AND first = ?',
     );
@@ -127,19 +142,29 @@ export class RemovalQueue {
     this.#options.enqueued?.();
   }
 
-  /** Runs one bounded step. Returns false if the queue is empty. */
-  step(): boolean {
+  /** Gives the next streams one turn each, in one transaction. Returns false if the queue is empty. */
+  step(hasTime: () => boolean): boolean {
     return transact(this.#database, () => {
-      const due = this.#next.get();
-      if (due !== undefined) this.#remove(due);
-      return due !== undefined;
+      const served = new Set<number>();
+      do {
+        const due = this.#next.get(this.#lastServed) ?? this.#next.get(-ALL);
+        if (due === undefined) break;
+        const no = integerOf(due, 'stream');
+        // Another failure would roll back the turns before it.
+        if (served.has(no) || (served.size > 0 && this.#failing.has(no))) break;
+        served.add(no);
+        this.#takeTurn(no, due);
+      } while (served.size < STEP_STREAMS_MAX && hasTime());
+      return served.size > 0;
     });
   }
 
-  #remove(due: Row): void {
+  #takeTurn(no: number, due: Row): void {
     const kind = textOf(due, 'kind');
-    const [no, first] = [integerOf(due, 'stream'), integerOf(due, 'first')];
-    if (!this.#removeSome(due, kind)) this.#drop.run(no, kind, first);
+    this.#lastServed = no;
+    this.#failing.add(no);
+    if (!this.#removeSome(due, kind)) this.#drop.run(no, kind, integerOf(due, 'first'));
+    this.#failing.delete(no);
   }
 
   /** Returns true if more may remain. */

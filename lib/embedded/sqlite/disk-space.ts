@@ -106,17 +106,22 @@ export class Ballast {
 /** 64 MiB. */
 const PAGES_KEPT_MIN = 16_384;
 const SHARE_KEPT = 1 / 4;
-/** 2 MiB, which takes about 10 ms. */
-const STEP_PAGES = 512;
+/** 2 MiB. */
+const STEP_PAGES_MAX = 512;
 
 /**
  * Returns free pages to the file system in bounded steps. Only a large surplus is released, because SQLite reuses
  * free pages and moving them costs as much as writing. Returns false if there is no surplus.
  */
-export function releaseFreePages(database: DatabaseSync): boolean {
+export function releaseFreePages(database: DatabaseSync, hasTime: () => boolean): boolean {
   const kept = Math.max(PAGES_KEPT_MIN, pragma(database, 'page_count') * SHARE_KEPT);
   if (pragma(database, 'freelist_count') <= kept) return false;
 
-  transact(database, () => database.exec(`PRAGMA incremental_vacuum(${STEP_PAGES})`));
+  transact(database, () => {
+    // SQLite searches its list of free pages for each one. With gigabytes free, one page takes milliseconds.
+    let pages = 0;
+    do database.exec('PRAGMA incremental_vacuum(1)');
+    while (++pages < STEP_PAGES_MAX && hasTime());
+  });
   return true;
 }

@@ -16,6 +16,7 @@ import { ExchangeWriter } from '../exchanges/exchange-writer.ts';
 import { RecordWriter } from '../exchanges/record-writer.ts';
 import { type GroupSave, GroupWriter } from '../groups/group-writer.ts';
 import { type RemovalOptions, RemovalQueue } from '../maintenance/removal-queue.ts';
+import { createSweep } from '../maintenance/sweep-steps.ts';
 import { UptimeTable } from '../maintenance/uptime-table.ts';
 import { savePolicies } from '../policies/policy-table.ts';
 import { CommitWriter, type CommitWriterDependencies } from '../publish/commit-writer.ts';
@@ -23,7 +24,6 @@ import { ScheduleTable } from '../schedules/schedule-table.ts';
 import { PackedSegments } from '../segments/packed-segment.ts';
 import { SegmentRetention } from '../segments/segment-retention.ts';
 import { SmallItemTable } from '../small-items/small-item-table.ts';
-import { releaseFreePages } from '../sqlite/disk-space.ts';
 import { FORMAT_VERSION } from '../sqlite/schema.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { ExpiryWriter } from '../streams/expiry-writer.ts';
@@ -39,6 +39,8 @@ export interface LogWriterOptions
   readonly packBytesMin?: number;
   /** The interval between maintenance runs. Defaults to a minute. */
   readonly maintainEveryMs?: number | undefined;
+  /** Times the steps of a sweep. Defaults to the real clock. */
+  readonly elapsedMs?: () => number;
 }
 
 export type LogWriter = ReturnType<typeof createLogWriter>;
@@ -112,7 +114,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     },
     expireKeys: (nowMs: number): void => transact(database, () => removals.addExpiredKeys(nowMs)),
     /** Runs one bounded step of reclaiming storage. Returns false if no work remains. */
-    sweep: () => removals.step() || releaseFreePages(database),
+    sweep: createSweep(database, removals, options.elapsedMs),
   };
 }
 
