@@ -1,11 +1,18 @@
 /** Reads and verifies chunks from the run table. Each call sees the data committed when it began. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { StreamId } from '../../core/log/ids.ts';
+import type { BlockFilter } from '../../format/segments/block-filter.ts';
 import type { ChunkPage } from '../../ports/chunk-page.ts';
 import type { StoredChunk } from '../../ports/log-store.ts';
 import { blobOf, integerOf, type Row } from '../sqlite/row-values.ts';
 import { type PlacedRef, placedRefs, readChunk } from '../streams/run-table.ts';
 import { ChunkCache } from './chunk-cache.ts';
+import { hashKey, KeyHashes } from './key-hashes.ts';
+
+type Page = ChunkPage<BlockFilter>;
+
+/** The page has passed over later runs, so a new query must seek to its position. */
+const SKIPPED = Symbol('skipped');
 
 /** A run's metadata, without its chunks. */
 export interface RunMetadata {
@@ -20,6 +27,7 @@ export class RunReader {
   readonly #before: StatementSync;
   readonly #readable: StatementSync;
   readonly #recent = new ChunkCache();
+  readonly #keys = new KeyHashes();
   /** The cached chunks that were wholly retained when they were last read. */
   #retained = new WeakSet<StoredChunk>();
 
@@ -48,13 +56,21 @@ export class RunReader {
   }
 
   /**
-   * Adds consecutive chunks to the page. If the next run is not adjacent, returns its name: the offsets in between
-   * are packed or missing.
+   * Adds consecutive chunks to the page, except those known to lack its key. If the next run is not adjacent, returns
+   * its name: the offsets in between are packed or missing.
    */
-  addTo(page: ChunkPage): string | undefined {
-    this.#addRecent(page);
-    if (page.isFull()) return undefined;
+  addTo(page: Page): string | undefined {
+    const isByKey = page.filter?.key !== undefined;
+    if (isByKey && this.isReadable(page.range.streamId, page.next)) this.#skipOtherKeys(page);
+    for (;;) {
+      this.#addRecent(page);
+      if (page.isFull()) return undefined;
+      const outcome = this.#addRuns(page);
+      if (outcome !== SKIPPED) return outcome;
+    }
+  }
 
+  #addRuns(page: Page): string | typeof SKIPPED | undefined {
     const { streamId, end } = page.range;
     const rows = this.#from.iterate({ streamId, from: page.next, end });
     try {
@@ -62,6 +78,7 @@ export class RunReader {
         const what = nameOf(streamId, row);
         if (integerOf(row, 'base') > page.next || !this.#addRun(page, row, what)) return what;
         if (page.isFull()) return undefined;
+        if (page.next > integerOf(row, 'end')) return SKIPPED;
       }
       return undefined;
     } catch (error) {
@@ -72,7 +89,7 @@ export class RunReader {
   }
 
   /** Adds chunks from the cache. */
-  #addRecent(page: ChunkPage): void {
+  #addRecent(page: Page): void {
     const { streamId } = page.range;
     let chunk = this.#recent.find(streamId, page.next);
     if (chunk === undefined) return;
@@ -81,26 +98,40 @@ export class RunReader {
       else if (!this.isReadable(streamId, page.next)) return;
     }
     while (chunk !== undefined && !page.isFull()) {
-      page.add(chunk);
+      this.#addChunk(page, chunk);
       chunk = this.#recent.find(streamId, page.next);
     }
   }
 
   /** Returns false if the run is not adjacent to the end of the page. */
-  #addRun(page: ChunkPage, row: Row, what: string): boolean {
+  #addRun(page: Page, row: Row, what: string): boolean {
     const { streamId, end } = page.range;
     const stored = blobOf(row, 'chunks');
     for (const ref of placedRefs(row, what)) {
       if (ref.end <= page.next) continue;
       if (ref.base >= end || page.isFull()) return true;
-      // Only the first chunk of a page may start before the requested offset.
-      if (page.chunks.length === 0 ? ref.base > page.next : ref.base !== page.next) return false;
+      // A page can start or resume inside a chunk, but chunks never overlap.
+      const last = page.chunks.at(-1);
+      if (ref.base > page.next || (last && ref.base < last.base + last.count)) return false;
 
       const chunk = readChunk(stored, ref, what);
       this.#recent.add(streamId, chunk, page.wouldPass([chunk]));
-      page.add(chunk);
+      this.#addChunk(page, chunk);
     }
     return true;
+  }
+
+  #addChunk(page: Page, chunk: StoredChunk): void {
+    page.add(chunk);
+    if (page.filter?.key === undefined) return;
+    this.#keys.add(page.range.streamId, chunk);
+    this.#skipOtherKeys(page);
+  }
+
+  #skipOtherKeys(page: Page): void {
+    const { streamId, end } = page.range;
+    const hash = hashKey(page.filter?.key);
+    page.skipTo(this.#keys.nextCandidate({ streamId, from: page.next, end }, hash));
   }
 
   /** The last run that begins at or before this offset. */
