@@ -46,7 +46,7 @@ export interface StorePortsDependencies extends PushDependencies {
   readonly uptime: FolderUptime;
   readonly smallItems: SmallItemTable;
   readonly writer: StoreWriter;
-  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'elapsedMs'>;
   readonly closing: AbortSignal;
   /** Called when a release fails. Its messages stay due. */
   releaseFailed(error: unknown): void;

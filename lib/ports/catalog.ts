@@ -20,6 +20,14 @@ export interface StreamEntry {
 
 export type NewStreamEntry = Omit<StreamEntry, 'revision' | 'superStream'>;
 
+export interface CatalogQuery extends ListQuery {
+  /**
+   * The entries that the caller needs; `grouped` means queues, and streams that have a group. A store may leave out the
+   * others before it applies `limit`, or ignore this.
+   */
+  readonly needs?: 'stream' | 'queue' | 'grouped';
+}
+
 export interface Catalog {
   load(name: StreamName): Promise<StreamEntry | undefined>;
 
@@ -41,5 +49,5 @@ export interface Catalog {
   /** The result of the last maintenance check of a stream with `delete_after` (SPEC T21). */
   countdown(streamId: StreamId): Promise<Countdown | undefined>;
 
-  list(query: ListQuery): Promise<readonly StreamEntry[]>;
+  list(query: CatalogQuery): Promise<readonly StreamEntry[]>;
 }

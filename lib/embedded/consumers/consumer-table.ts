@@ -53,7 +53,7 @@ export class ConsumerRows {
     this.#delete = database.prepare('DELETE FROM consumer WHERE stream = ? AND name = ?');
     this.#deleteOldest = database.prepare(
       `DELETE FROM consumer WHERE stream = :no AND name IN
-       (SELECT name FROM consumer WHERE stream = :no ORDER BY written_ms, name LIMIT :some)`,
+       (SELECT name FROM consumer WHERE stream = :no ORDER BY written_ms, name LIMIT +:some)`,
     );
     this.#deleteSome = database.prepare(
       `DELETE FROM consumer WHERE stream = :no AND name IN

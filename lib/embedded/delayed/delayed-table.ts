@@ -49,7 +49,7 @@ export class DelayedTable {
   constructor(database: DatabaseSync) {
     const whole = `SELECT ${COLUMNS}, json_checked, record, sent_through FROM held ${TARGETS}`;
     const page = `SELECT ${COLUMNS} FROM held ${TARGETS} WHERE stream.no IS NOT NULL AND held.id > :after AND held.id < :before`;
-    const order = 'ORDER BY held.id LIMIT :limit';
+    const order = 'ORDER BY held.id LIMIT +:limit';
     this.#due = database.prepare(`${whole} WHERE held.id < :before ${order}`);
     this.#one = database.prepare(`${whole} WHERE stream.no IS NOT NULL AND held.id = ?`);
     this.#first = database.prepare('SELECT id FROM held ORDER BY id LIMIT 1');

@@ -83,11 +83,11 @@ function prepare(database: DatabaseSync, ofTarget: string): Statements {
   const groups = `SELECT place, min(id) AS id, count(*) AS count, held_ms, bytes FROM held WHERE ${selected} GROUP BY +place`;
   return {
     extent: database.prepare(
-      `SELECT count(*) AS count, max(id) AS id FROM (SELECT id FROM held WHERE ${inRange} ORDER BY id LIMIT :limit)`,
+      `SELECT count(*) AS count, max(id) AS id FROM (SELECT id FROM held WHERE ${inRange} ORDER BY id LIMIT +:limit)`,
     ),
     count: database.prepare(`SELECT ${COLUMNS}, count FROM (${groups}) AS held ${TARGETS}`),
     list: database.prepare(
-      `SELECT ${COLUMNS}, 1 AS count FROM held ${TARGETS} WHERE ${selected} ORDER BY held.id LIMIT :limit`,
+      `SELECT ${COLUMNS}, 1 AS count FROM held ${TARGETS} WHERE ${selected} ORDER BY held.id LIMIT +:limit`,
     ),
   };
 }

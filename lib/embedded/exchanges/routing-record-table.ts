@@ -40,7 +40,7 @@ export class RoutingRecordTable {
     );
     this.#evict = database.prepare(
       `DELETE FROM routing_record WHERE exchange = :no AND number IN (SELECT number FROM routing_record
-       WHERE exchange = :no AND number <= :through ORDER BY number LIMIT :max)`,
+       WHERE exchange = :no AND number <= :through ORDER BY number LIMIT +:max)`,
     );
   }
 

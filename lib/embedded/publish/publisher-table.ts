@@ -24,7 +24,7 @@ export class PublisherTable {
     this.#count = database.prepare('SELECT count(*) AS count FROM publisher WHERE stream = ?');
     this.#evict = database.prepare(
       `DELETE FROM publisher WHERE stream = :no AND name IN
-       (SELECT name FROM publisher WHERE stream = :no ORDER BY "end" LIMIT :excess) RETURNING name`,
+       (SELECT name FROM publisher WHERE stream = :no ORDER BY "end" LIMIT +:excess) RETURNING name`,
     );
   }
 

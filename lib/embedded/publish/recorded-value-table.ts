@@ -34,7 +34,7 @@ export class RecordedValueTable {
     this.#put = database.prepare('INSERT OR REPLACE INTO recorded_value VALUES (?, ?, ?, ?)');
     this.#evict = database.prepare(
       `DELETE FROM recorded_value WHERE stream = :no AND number IN (SELECT number FROM recorded_value
-       WHERE stream = :no AND number <= :through ORDER BY number LIMIT :max)`,
+       WHERE stream = :no AND number <= :through ORDER BY number LIMIT +:max)`,
     );
   }
 

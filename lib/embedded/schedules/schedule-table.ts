@@ -41,7 +41,7 @@ export class ScheduleTable {
     this.#load = database.prepare('SELECT * FROM schedule WHERE name = ?');
     this.#page = database.prepare(`SELECT name, tag, state FROM schedule WHERE ${PAGE}`);
     this.#wakes = database.prepare(
-      'SELECT name, tag, wake_ms FROM schedule WHERE wake_ms <= ? ORDER BY wake_ms LIMIT ?',
+      'SELECT name, tag, wake_ms FROM schedule WHERE wake_ms <= ? ORDER BY wake_ms LIMIT +?',
     );
     this.#put = database.prepare('INSERT OR REPLACE INTO schedule VALUES (?, ?, ?, ?, ?, ?)');
     this.#update = database.prepare(

@@ -61,7 +61,7 @@ export class SegmentTable {
       'SELECT * FROM segment WHERE stream = ? AND first <= ? ORDER BY first DESC LIMIT 1',
     );
     this.#page = database.prepare(
-      `SELECT * FROM segment WHERE ${FROM} ORDER BY first LIMIT :limit`,
+      `SELECT * FROM segment WHERE ${FROM} ORDER BY first LIMIT +:limit`,
     );
     this.#sealed = database.prepare(
       `SELECT first, "end", bytes_through, last_ms FROM segment

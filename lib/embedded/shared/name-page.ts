@@ -2,10 +2,10 @@
 
 /**
  * Query suffix for an index whose next column is `name`. A single lower bound lets SQLite seek directly to the start
- * of the page.
+ * of the page. With a bare parameter as its limit, SQLite would compile the statement again for each call.
  */
 export const PAGE =
-  'name >= max(:prefix, :startAfter) AND name <> :startAfter ORDER BY name LIMIT :limit';
+  'name >= max(:prefix, :startAfter) AND name <> :startAfter ORDER BY name LIMIT +:limit';
 
 /** Names with a prefix are neighbours, so the first one without it ends the page. */
 export function keepPrefix<Entry extends { readonly name: string }>(

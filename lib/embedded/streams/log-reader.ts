@@ -6,7 +6,7 @@ import type { Countdown } from '../../core/log/expiry.ts';
 import type { ConsumerName, PublisherName, StreamId, StreamName } from '../../core/log/ids.ts';
 import type { PublisherRecord } from '../../core/log/publisher.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
-import type { StreamEntry } from '../../ports/catalog.ts';
+import type { CatalogQuery, StreamEntry } from '../../ports/catalog.ts';
 import type { StoredConsumer } from '../../ports/consumers.ts';
 import type {
   ChunkRange,
@@ -121,7 +121,7 @@ export class LogReader {
     return this.#streams.expiry.load(streamId);
   }
 
-  list(query: ListQuery): readonly StreamEntry[] {
+  list(query: CatalogQuery): readonly StreamEntry[] {
     return this.#streams.list(query);
   }
 

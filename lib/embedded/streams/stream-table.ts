@@ -7,10 +7,9 @@ import { parseSettings } from '../../core/log/parse-settings.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { isQueueDefinition } from '../../format/stored-records.ts';
-import type { StreamEntry } from '../../ports/catalog.ts';
-import type { ListQuery } from '../../ports/log-store.ts';
+import type { CatalogQuery, StreamEntry } from '../../ports/catalog.ts';
 import { decoded } from '../../ports/store-error.ts';
-import { keepPrefix, PAGE } from '../shared/name-page.ts';
+import { PAGE } from '../shared/name-page.ts';
 import {
   CorruptRow,
   integerOf,
@@ -35,11 +34,21 @@ export interface NewStream {
   readonly state: StreamState;
 }
 
+type Selection = NonNullable<CatalogQuery['needs']> | 'all';
+
+/** Damaged settings satisfy both tests, so that decoding reports them. */
+const queueField = (test: 'IS NULL' | 'IS NOT NULL'): string =>
+  `iif(json_valid(settings), json_type(settings, '$.queue') ${test}, TRUE)`;
+const HAS_GROUP = 'EXISTS (SELECT 1 FROM consumer_group WHERE consumer_group.stream = stream.no)';
+
+/** No UTF-8 text contains this byte. Without the bound, a search for rare entries would continue past the prefix. */
+const WITHIN_PREFIX = "name < :prefix || CAST(x'ff' AS TEXT)";
+
 export class StreamTable {
   readonly expiry: ExpiryTable;
   readonly #byName: StatementSync;
   readonly #byId: StatementSync;
-  readonly #page: StatementSync;
+  readonly #pages: Readonly<Record<Selection, StatementSync>>;
   readonly #insert: StatementSync;
   readonly #update: StatementSync;
   readonly #delete: StatementSync;
@@ -49,9 +58,17 @@ export class StreamTable {
     this.#byName = database.prepare('SELECT * FROM stream WHERE name = ?');
     this.#byId = database.prepare('SELECT * FROM stream WHERE id = ?');
     // Delay scopes are internal streams and are not listed.
-    this.#page = database.prepare(
-      `SELECT * FROM stream WHERE name NOT GLOB '${SCOPE_PREFIX}*' AND ${PAGE}`,
-    );
+    const pageOf = (condition: string): StatementSync =>
+      database.prepare(
+        `SELECT * FROM stream WHERE name NOT GLOB '${SCOPE_PREFIX}*' AND (${condition})
+         AND ${WITHIN_PREFIX} AND ${PAGE}`,
+      );
+    this.#pages = {
+      all: pageOf('TRUE'),
+      stream: pageOf(queueField('IS NULL')),
+      queue: pageOf(queueField('IS NOT NULL')),
+      grouped: pageOf(`${queueField('IS NOT NULL')} OR ${HAS_GROUP}`),
+    };
     this.#insert = database.prepare(
       `INSERT INTO stream (name, id, created_ms, settings, revision, first, next, last_chunk, time_ms, bytes)
        VALUES (?, ?, ?, ?, ?, 0, 0, 0, 0, 0)`,
@@ -79,9 +96,8 @@ export class StreamTable {
     return row && decodeEntry(row);
   }
 
-  list(query: ListQuery): readonly StreamEntry[] {
-    const { prefix, startAfter, limit } = query;
-    return keepPrefix(this.#page.all({ prefix, startAfter, limit }).map(decodeEntry), prefix);
+  list({ prefix, startAfter, limit, needs }: CatalogQuery): readonly StreamEntry[] {
+    return this.#pages[needs ?? 'all'].all({ prefix, startAfter, limit }).map(decodeEntry);
   }
 
   /** Inserts a stream without messages and returns its number. */

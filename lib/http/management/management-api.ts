@@ -14,6 +14,7 @@ import {
 } from '../../services/management/broker-view.ts';
 import { inWaves } from '../../services/shared/in-waves.ts';
 import { exchangeNotFound, LogError, queueNotFound } from '../../services/shared/log-error.ts';
+import { pacedMap } from '../../services/shared/paced.ts';
 import { checkReady } from '../../services/streams/describe-stream.ts';
 import { auditRequest, authenticate, enforceRateLimit } from '../access/guard.ts';
 import { problemResponse } from '../shared/problem.ts';
@@ -172,7 +173,8 @@ function list({ query, components }: Call, rows: readonly Row[]): Promise<unknow
 }
 
 async function queueRows(call: Call, names?: readonly string[]): Promise<readonly Row[]> {
-  return (await visibleQueues(call.components, call.principal, names)).map((entry) => ({
+  const entries = await visibleQueues(call.components, call.principal, names);
+  return await pacedMap(call.components.clock, entries, (entry) => ({
     fields: queueJson(entry, call),
     count: () => activityOf(call.components, entry).then((found) => found && activityJson(found)),
   }));

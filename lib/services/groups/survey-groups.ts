@@ -51,15 +51,16 @@ export async function surveyGroups(
   let startAfter = '';
   let isCut = false;
   for (let seen = 0; seen <= streamsMax; seen += STREAMS_PER_PAGE) {
-    const listed = await catalog.list({ prefix, startAfter, limit });
+    const listed = await catalog.list({ prefix, startAfter, limit, needs: 'grouped' });
     const streams = listed.filter(({ name }) => prefix !== pattern || name === pattern);
     const hasAllQueues = await surveyQueues(components, survey, { streams, takeTurn });
     isCut ||= !hasAllQueues;
     let left = GROUPS_MAX - survey.groups.length;
     const found = await inWaves(streams, async ({ name: stream, streamId }) => {
+      if (isQueueId(streamId)) return [];
       await takeTurn();
       const page =
-        left < 0 || isQueueId(streamId)
+        left < 0
           ? []
           : await groups.list(streamId, { prefix: '', startAfter: '', limit: left + 1 });
       left -= page.length;

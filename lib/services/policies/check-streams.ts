@@ -17,7 +17,7 @@ import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
 import { checkExpiringDestinations, maySee } from '../dead-letters/check-routes.ts';
 import { findSenders, type Sender } from '../dead-letters/find-senders.ts';
-import { paced } from '../shared/paced.ts';
+import { paced, pacedMap } from '../shared/paced.ts';
 import { matcherOf } from './match-policies.ts';
 
 const PAGE = 1_000;
@@ -47,16 +47,11 @@ export async function checkPolicyStreams(
   const visible = entries.filter((entry) => !entry.settings.queue && maySee(principal, entry));
   const matchBefore = await matcherOf(clock, before);
   const match = await matcherOf(clock, after);
-  function* planAll(): Generator<void, PlannedStream[]> {
-    const planned: PlannedStream[] = [];
-    for (const entry of visible) {
-      const settings = matchedSettings(match, entry);
-      planned.push({ ...entry, settings, before: matchedSettings(matchBefore, entry) });
-      yield;
-    }
-    return planned;
-  }
-  const streams = await paced(clock, planAll());
+  const streams: readonly PlannedStream[] = await pacedMap(clock, visible, (entry) => ({
+    ...entry,
+    settings: matchedSettings(match, entry),
+    before: matchedSettings(matchBefore, entry),
+  }));
   const fieldOf = (stream: PlannedStream): string =>
     (policy && deletingKey(policy, stream)) ?? 'policy';
   return [

@@ -14,6 +14,7 @@ import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
+import { pacedMap } from '../shared/paced.ts';
 import { exportGroups } from './export-groups.ts';
 
 const PAGE = 1_000;
@@ -113,21 +114,23 @@ export async function exportDefinitions(components: Components) {
       })),
   );
   return {
-    streams: own.flatMap(({ name, settings }) =>
-      settings.queue ? [] : { name, ...declaredFields(STREAM_FIELDS, settings) },
+    streams: await pacedMap(
+      components.clock,
+      own.filter(({ settings }) => !settings.queue),
+      ({ name, settings }) => ({ name, ...declaredFields(STREAM_FIELDS, settings) }),
     ),
     super_streams: superStreams.map((entry) => ({
       name: entry.name,
       ...superStreamFields(entry),
       ...declaredFields(STREAM_FIELDS, entry.settings),
     })),
-    queues: own.flatMap(({ name, settings: { queue } }) =>
-      queue
-        ? {
-            fields: { name, ...declaredFields(QUEUE_FIELDS, queue.declared) },
-            target: ofQueues.get(name)?.[0]?.push,
-          }
-        : [],
+    queues: await pacedMap(
+      components.clock,
+      own.flatMap(({ name, settings: { queue } }) => (queue ? { name, queue } : [])),
+      ({ name, queue }) => ({
+        fields: { name, ...declaredFields(QUEUE_FIELDS, queue.declared) },
+        target: ofQueues.get(name)?.[0]?.push,
+      }),
     ),
     groups: exportGroups(await groupsOf(false), superStreams),
     exchanges: exchanges

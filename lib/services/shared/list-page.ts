@@ -27,7 +27,7 @@ export function listCatalog(
   return listPage(query, async (wider) => {
     const found: StreamEntry[] = [];
     for (let page = wider; ; ) {
-      const entries = await catalog.list(page);
+      const entries = await catalog.list({ ...page, needs: kind });
       found.push(
         ...entries.filter(
           ({ name, settings }) =>

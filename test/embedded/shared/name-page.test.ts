@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { PAGE } from '../../../lib/embedded/shared/name-page.ts';
 import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
+import { filesBelow, findings } from '../../tidy/source-files.ts';
 
 test.each([
   [
@@ -18,4 +19,8 @@ test.each([
   const steps = database.prepare(`EXPLAIN QUERY PLAN ${sql}`).all();
 
   expect(steps.map(({ detail }) => detail)).toEqual([plan]);
+});
+
+test('no limit is a bare parameter, for which SQLite would compile the statement at each call', () => {
+  expect(findings(filesBelow('lib/embedded', ['.ts']), /\bLIMIT [?:].*/g)).toEqual([]);
 });

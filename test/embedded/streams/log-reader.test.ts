@@ -70,6 +70,7 @@ test('P8: a commit on the writer thread is visible after an inline one', async (
     reader: new LogReader(database, undefined, latest),
     writer: { call: async (_method, appends) => sides.shift().commit(appends) },
     closing: new AbortController().signal,
+    clock: { elapsedMs: () => 0 },
     segmentOpened() {},
     wakeUps: { changed() {} },
   });
