@@ -10,6 +10,7 @@ import type { Meter } from '../ports/meter.ts';
 import { isDiskFull } from '../ports/store-error.ts';
 import type { StoreDependencies, StorePorts } from '../ports/store-ports.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
+import { DelayedCounter } from './delayed/count-delayed.ts';
 import { DelayedTable } from './delayed/delayed-table.ts';
 import { DelayedScanner } from './delayed/scan-delayed.ts';
 import { ExchangeReader } from './exchanges/exchange-reader.ts';
@@ -291,6 +292,7 @@ function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedSto
       smallItems: new SmallItemTable(reading),
       schedules: new ScheduleTable(reading),
       delayed: new DelayedTable(reading),
+      delayedCounter: new DelayedCounter(reading),
       delayedScanner: new DelayedScanner(reading),
       groups: new GroupTable(reading),
       holders: new GroupHolders(reading),

@@ -15,6 +15,7 @@ import type { StorePorts } from '../ports/store-ports.ts';
 import type { SuperStreams } from '../ports/super-streams.ts';
 import type { Timers } from '../ports/timers.ts';
 import type { OffsetSave, SaveOutcome } from './consumers/consumer-writer.ts';
+import type { CountedPart, DelayedCounter } from './delayed/count-delayed.ts';
 import type { DelayedTable } from './delayed/delayed-table.ts';
 import { type ReleaseDependencies, releaseDelayed } from './delayed/release-delayed.ts';
 import { cancelListed, type DelayedScanner } from './delayed/scan-delayed.ts';
@@ -39,6 +40,7 @@ export interface StorePortsDependencies extends PushDependencies {
   readonly superStreams: SuperStreamTable;
   readonly keys: IdempotencyKeyTable;
   readonly delayed: DelayedTable;
+  readonly delayedCounter: DelayedCounter;
   readonly delayedScanner: DelayedScanner;
   readonly schedules: ScheduleTable;
   readonly groups: GroupTable;
@@ -107,7 +109,7 @@ async function committing<Outcomes extends readonly CommitOutcome[] | undefined>
 const ORPHAN_STEPS_MAX = 100;
 
 function timersOf(dependencies: StorePortsDependencies, guard: Guard): Timers {
-  const { delayed, delayedScanner, writer } = dependencies;
+  const { delayed, delayedCounter, delayedScanner, writer } = dependencies;
   const scan: Timers['scan'] = (query) => guard.read(() => delayedScanner.scan(query));
   const cancel = (ids: readonly DelayedId[]): Promise<readonly DelayedId[]> =>
     guard.write(() => writer.call('cancelDelayed', ids));
@@ -120,7 +122,16 @@ function timersOf(dependencies: StorePortsDependencies, guard: Guard): Timers {
   return {
     load: (id) => guard.read(() => delayed.get(id)),
     list: (query) => guard.read(() => delayed.list(query)),
-    count: (target) => guard.read(() => delayed.count(target)),
+    async count(target) {
+      let total = 0;
+      let after: CountedPart['next'];
+      do {
+        const part = await guard.read(() => delayedCounter.countPart(target, after));
+        total += part.count;
+        after = part.next;
+      } while (after !== undefined);
+      return total;
+    },
     cancel: async (id) => (await cancel([id])).length === 0,
     scan,
     cancelSelected: async (query) =>

@@ -43,8 +43,6 @@ export class DelayedTable {
   readonly #first: StatementSync;
   readonly #page: StatementSync;
   readonly #pageOf: StatementSync;
-  readonly #count: StatementSync;
-  readonly #countOf: StatementSync;
 
   constructor(database: DatabaseSync) {
     const whole = `SELECT ${COLUMNS}, json_checked, record, sent_through FROM held ${TARGETS}`;
@@ -55,10 +53,6 @@ export class DelayedTable {
     this.#first = database.prepare('SELECT id FROM held ORDER BY id LIMIT 1');
     this.#page = database.prepare(`${page} ${order}`);
     this.#pageOf = database.prepare(`${page} AND held.place = (${PLACE}) ${order}`);
-    this.#count = database.prepare(
-      'SELECT count(*) AS count FROM held WHERE place IN (SELECT no FROM stream)',
-    );
-    this.#countOf = database.prepare(`SELECT count(*) AS count FROM held WHERE place = (${PLACE})`);
   }
 
   /** Returns rows with ids below `before`, in order, up to and including the one that reaches `bytesMax`. */
@@ -99,11 +93,6 @@ export class DelayedTable {
       const { target: resolved, ...held } = decodeDelayed(row);
       return resolved === undefined ? [] : [{ ...held, target: resolved }];
     });
-  }
-
-  count(target: DelayTarget | undefined): number {
-    const row = target === undefined ? this.#count.get() : this.#countOf.get({ id: target.id });
-    return row === undefined ? 0 : integerOf(row, 'count');
   }
 }
 
