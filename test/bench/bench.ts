@@ -26,6 +26,7 @@ import { FEED_ROWS } from './rows/feeds.ts';
 import { measureColdPublish, measureFunctionStart } from './rows/function-start.ts';
 import { measureJobs } from './rows/jobs.ts';
 import { measureMqtt } from './rows/mqtt.ts';
+import { measureFolderNeighbours } from './rows/neighbours/folder-rows.ts';
 import { measurePackageMemory } from './rows/package-memory.ts';
 import { measureProducers } from './rows/producers.ts';
 import { measurePush } from './rows/push.ts';
@@ -75,6 +76,7 @@ const GROUPS = {
   queues: measureQueues,
   expiries: measureExpiries,
   push: measurePush,
+  'neighbours:': measureFolderNeighbours,
   lambda: measureFunctions,
 };
 
