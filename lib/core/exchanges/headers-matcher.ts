@@ -2,7 +2,7 @@
  * Matches message headers against the bindings of a headers exchange. Values are compared as canonical JSON, so 1
  * equals neither "1" nor true (SPEC X1, X12).
  */
-import { isRawObject, parseRawJson } from '../filter/raw-json.ts';
+import { rawHeaderFields } from '../log/header-fields.ts';
 import { addedTraceHeaders, storedName } from '../log/http-headers.ts';
 import type { BindingArguments } from './binding.ts';
 import { canonicalFields, canonicalText } from './canonical-json.ts';
@@ -95,12 +95,7 @@ export class RoutedHeaders {
   }
 
   #all(): Readonly<Record<string, unknown>> {
-    this.#fields ??= parseFields(this.#text);
+    this.#fields ??= this.#text === undefined ? {} : rawHeaderFields(this.#text);
     return this.#fields;
   }
-}
-
-function parseFields(text: string | undefined): Readonly<Record<string, unknown>> {
-  const parsed = text === undefined ? undefined : parseRawJson(text);
-  return parsed !== undefined && isRawObject(parsed.value) ? parsed.value : {};
 }

@@ -2,6 +2,7 @@
 
 import { type Death, republishedDeaths } from '../../core/dead-letters/deaths.ts';
 import type { Fields } from '../../core/log/field-table.ts';
+import { headerFields } from '../../core/log/header-fields.ts';
 import { checkContentType } from '../../core/log/message.ts';
 import type { AmqpProperties } from '../../core/log/properties.ts';
 import type { MessageInput } from '../../services/publish/batch-builder.ts';
@@ -68,7 +69,7 @@ function storedHeaders(
   const { json, types } = decodeTable(table);
   amqp['types'] = types;
   if (table.length === 0) return {};
-  const parsed = JSON.parse(json);
+  const parsed = { ...headerFields(json) };
   const key = parsed[KEY_HEADER];
   let text: Uint8Array = Buffer.from(json);
   if (Object.hasOwn(parsed, DEATH_HEADER)) {
