@@ -241,3 +241,39 @@ base.each(['view:*/*', 'view:*/*/k'])('A18: %s allows no AMQP method', async (sc
     expect(await refusal, String(act)).toMatchObject({ code: 403 });
   }
 });
+
+base(
+  'DL14 DL15: a redrive follows a published x-death only if its publisher may use that queue',
+  async () => {
+    const { api, audit, as } = await secured();
+    const admin = await as('configure:*/*');
+    await admin.assertQueue('dead');
+    const headers = { 'x-death': [{ queue: 'q', reason: 'rejected', 'routing-keys': ['refund'] }] };
+    for (const [body, scope] of [
+      ['s', ''],
+      ['k', 'write:*/*/a.* read:*/*/a.*'],
+      ['c', 'read:*/q'],
+      ['p', 'write:*/q'],
+    ])
+      await send(
+        await as(`write:*/amq.default write:*/dead ${scope}`),
+        { key: 'dead', headers },
+        body,
+      );
+    const redrive = async (body) => {
+      const request = { headers: await bearer('read:*/* write:*/*'), body };
+      return (await api.call('POST /v1/queues/dead/redrive', request)).json();
+    };
+
+    expect(await redrive({})).toMatchObject({
+      redriven: 2,
+      destinations: [{ queue: 'q', count: 2 }],
+      skips: [{ reason: 'origin_unverified', count: 2 }],
+    });
+    expect(audit.at(-1)).toMatchObject({ destinations: [{ queue: 'q', count: 2 }] });
+    const reader = await as('read:*/*');
+    const taken = [await reader.get('q'), await reader.get('q')];
+    expect(taken.map(({ content }) => `${content}`)).toEqual(['c', 'p']);
+    expect(await redrive({ to: 'q' })).toMatchObject({ redriven: 2, skipped: 0 });
+  },
+);

@@ -280,7 +280,7 @@ test('queues redrive suggests --groups, and feeds a full queue as it gets room',
   await ok('queues create narrow --max-length 2 --overflow reject-publish');
   expect(await varve('queues redrive unpaid --to narrow --wait 10ms')).toMatchObject({
     code: 4,
-    out: expect.stringMatching(/redriven +2\nskipped +3/),
+    out: expect.stringMatching(/redriven +2\nskipped +3\nto +narrow \(2\)/),
     err: expect.stringContaining('the queue is full'),
   });
   const moving = varve('queues redrive unpaid --to narrow --error-type declined');

@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
 import type { Redriven, RedriveOptions } from '../../client/queue.ts';
+import { destinationsText } from '../../health/redriven.ts';
 import {
   byteSize,
   commandGroup,
@@ -97,6 +98,7 @@ export function addQueues(program: Command, context: Context): void {
 
 const SKIP_ADVICE: Readonly<Record<string, string>> = {
   died_in_group: 'add --groups to return it to that group',
+  origin_unverified: 'check it with `varve queues get`, and name its queue with --to',
   destination_full: 'redrive again, or raise --wait',
   already_in_group: 'remove this copy with `varve queues discard`',
 };
@@ -118,9 +120,10 @@ async function redrive(context: Context, name: string, options: RedriveOptions):
       show();
       throw error;
     });
-  const { skips = [], ...counts } = total;
-  await context.print(context.options.json ? total : counts);
-  if (total.redriven + total.skipped === 0)
+  const { redriven, skipped, skips = [] } = total;
+  const to = destinationsText(total);
+  await context.print(context.options.json ? total : { redriven, skipped, ...(to && { to }) });
+  if (redriven + skipped === 0)
     await explainEmptySelection(context, context.client.queue(name), options);
   for (const { reason, count, message } of skips)
     context.warn(

@@ -2,6 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { DeliveredMessage, QueueInfo, RedriveOptions } from '../../client/connect.ts';
+import { destinationsText } from '../../health/redriven.ts';
 import { count, plural } from '../../health/units.ts';
 import { asFields } from '../../wire/fields.ts';
 import { ErrorTypes } from '../groups/error-types.tsx';
@@ -109,9 +110,11 @@ export function Peek({ info: { name, ready, retrying, type } }: { info: QueueInf
 
 /** Redrives what fits, and describes the outcome. */
 export async function redrive(name: string, options: RedriveOptions): Promise<string> {
-  const { redriven, skips = [] } = await client.queue(name).redrive({ ...options, waitMs: 1_000 });
+  const total = await client.queue(name).redrive({ ...options, waitMs: 1_000 });
+  const { redriven, skips = [] } = total;
+  const to = destinationsText(total);
   const left = skips.map((one) => ` Left ${count(one.count)}: ${one.message}.`);
-  return `Moved ${plural(redriven, 'message')}.${left.join('')}`;
+  return `Moved ${plural(redriven, 'message')}${to ? ` to ${to}` : ''}.${left.join('')}`;
 }
 
 function MessageActions({

@@ -35,8 +35,8 @@ export interface Death {
   readonly 'routing-keys': readonly string[];
   readonly time: number;
   readonly 'original-expiration'?: string;
-  /** The entry came with an AMQP publish or a copy. */
-  readonly republished?: true;
+  /** The entry came with an AMQP publish or a copy. `unverified` if its publisher could not use `queue` (SPEC DL14). */
+  readonly republished?: true | 'unverified';
 }
 
 /** The well-formed entries of a published `x-death`, whose times are in seconds. Repeats are added up (SPEC DL7). */

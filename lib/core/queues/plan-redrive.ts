@@ -20,6 +20,8 @@ export const SKIP_REASONS = {
   died_here: 'the message died in this queue',
   died_in_session: 'the message died in an MQTT session',
   died_in_group: 'the message died in a group, and groups were not included',
+  origin_unverified:
+    'x-death names a queue that the publisher of the message could neither read nor write',
   destination_gone: 'the queue or group no longer exists',
   destination_full: 'the queue is full',
   exceeds_limits: 'the message alone exceeds the limits of the queue',

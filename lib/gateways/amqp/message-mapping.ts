@@ -1,5 +1,6 @@
 /** Maps AMQP content to stored messages and back. `properties.amqp` keeps what has no other field (SPEC AM8, AM9). */
 
+import { type Principal, permits } from '../../core/access/permission.ts';
 import { type Death, republishedDeaths } from '../../core/dead-letters/deaths.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import { headerFields } from '../../core/log/header-fields.ts';
@@ -34,7 +35,12 @@ export interface OutgoingMessage extends Content {
   readonly routingKey: string;
 }
 
-export function toMetadata(values: Properties, nowMs: number): Metadata {
+interface Publication {
+  readonly principal: Principal;
+  readonly nowMs: number;
+}
+
+export function toMetadata(values: Properties, publication: Publication): Metadata {
   const table = values.headers;
   const amqp: Record<string, unknown> = {};
   const properties: Record<string, unknown> = {};
@@ -56,7 +62,7 @@ export function toMetadata(values: Properties, nowMs: number): Metadata {
     contentType: isValidType ? type : BINARY_TYPE,
     isJson: false,
     properties,
-    ...(Buffer.isBuffer(table) && storedHeaders(table, amqp, nowMs)),
+    ...(Buffer.isBuffer(table) && storedHeaders(table, amqp, publication)),
   };
 }
 
@@ -64,7 +70,7 @@ export function toMetadata(values: Properties, nowMs: number): Metadata {
 function storedHeaders(
   table: Buffer,
   amqp: Record<string, unknown>,
-  nowMs: number,
+  publication: Publication,
 ): Partial<Metadata> {
   const { json, types } = decodeTable(table);
   amqp['types'] = types;
@@ -73,13 +79,22 @@ function storedHeaders(
   const key = parsed[KEY_HEADER];
   let text: Uint8Array = Buffer.from(json);
   if (Object.hasOwn(parsed, DEATH_HEADER)) {
-    parsed[DEATH_HEADER] = republishedDeaths(parsed[DEATH_HEADER], nowMs);
+    parsed[DEATH_HEADER] = markedDeaths(parsed[DEATH_HEADER], publication);
     const record = { body: NO_BYTES, contentType: BINARY_TYPE, headers: text };
     text = withHeaders(record, { [DEATH_HEADER]: parsed[DEATH_HEADER] }).headers ?? text;
     const others = Object.entries(types).filter(([at]) => !at.startsWith(`/${DEATH_HEADER}/`));
     amqp['types'] = Object.fromEntries(others);
   }
   return { headers: { text, parsed }, ...(typeof key === 'string' && { key }) };
+}
+
+/** A redrive writes to the queue that an entry names, so only its consumers and publishers may name it (SPEC DL14). */
+function markedDeaths(published: unknown, { principal, nowMs }: Publication): readonly Death[] {
+  return republishedDeaths(published, nowMs).map((death) =>
+    permits(principal, 'read', death.queue) || permits(principal, 'write', death.queue)
+      ? death
+      : { ...death, republished: 'unverified' },
+  );
 }
 
 /** `added` headers replace stored ones of the same name. */

@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { DROP_REASONS } from '../../core/dead-letters/outbox.ts';
+import { countOf, unionOf } from '../../core/groups/offset-runs.ts';
 import { formatValue, mapFields } from '../../core/log/field-table.ts';
 import { shareOf } from '../../core/mqtt/shared-subscription.ts';
 import { settingSource } from '../../core/policies/applied-policy.ts';
@@ -187,6 +188,17 @@ export const redriveRequest = lazy(() =>
 export const redriveResult = lazy(() =>
   z.object({
     redriven: count('Number of messages that this request moved.'),
+    destinations: z
+      .array(
+        z.object({
+          queue: z.string().optional(),
+          stream: z.string().optional().describe('With `group`, in place of `queue`.'),
+          group: z.string().optional(),
+          count: z.int().min(1),
+        }),
+      )
+      .optional()
+      .describe('Where they went. Present if any moved.'),
     warnings: warningList(),
     skipped: count('Selected messages that stay in the source.'),
     skips: z
@@ -209,6 +221,7 @@ export const redriveResult = lazy(() =>
 
 export function serializeRedrive({
   redriven,
+  copies,
   skipped,
   isFull,
   cursor: next,
@@ -217,8 +230,13 @@ export function serializeRedrive({
     Map.groupBy(skipped, (reason) => reason),
     ([reason, { length }]) => ({ reason, message: SKIP_REASONS[reason], count: length }),
   );
+  const destinations = Array.from(Map.groupBy(copies, ({ id }) => id).values(), (same) => ({
+    ...(same[0]?.group ? { stream: same[0].name, group: same[0].group } : { queue: same[0]?.name }),
+    count: countOf(unionOf(...same.map(({ runs }) => runs))),
+  }));
   return {
     redriven,
+    ...(destinations.length > 0 && { destinations }),
     skipped: skipped.length,
     ...(skips.length > 0 && { skips }),
     ...(isFull && { destination_full: true }),

@@ -356,7 +356,9 @@ export const queueRoutes: readonly Route[] = [
         cursor: cursor === undefined ? undefined : parseCursor(cursor),
       });
       if (result.isOutOfOrder) request.warnings.addLateRedrive();
-      return serializeRedrive(result);
+      const response = serializeRedrive(result);
+      if (response.destinations) request.audited['destinations'] = response.destinations;
+      return response;
     },
   }),
   defineRoute({

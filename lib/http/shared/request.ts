@@ -70,8 +70,8 @@ export interface RouteRequest extends Required<HttpOptions>, ResponseContext, Bo
   readonly trace: TraceContext | undefined;
   /** `defineRoute` adds them to a JSON response. */
   readonly warnings: Warnings;
-  /** What a handler adds to the request's audit line, if the path does not name its resource. */
-  readonly audited: Record<string, string | number | boolean>;
+  /** What a handler adds to the request's audit line, such as the resources that the path does not name. */
+  readonly audited: Record<string, string | number | boolean | readonly object[]>;
   /** Path parameters, decoded. */
   param(name: string): string;
 }

@@ -58,6 +58,7 @@ export class RedriveDestinations {
     if (name === undefined) return 'not_dead_letter';
     if (group !== undefined && !groups) return 'died_in_group';
     if (group !== undefined && death?.offset === undefined) return 'original_unknown';
+    if (!to && death?.republished === 'unverified') return 'origin_unverified';
     const key = JSON.stringify([name, group]);
     const found =
       this.#known.get(key) ?? (await (group ? this.#group(name, group) : this.#queue(name)));

@@ -51,6 +51,8 @@ function atReturn({ components: { openRows } }, step) {
   };
 }
 
+const returned = (count: number) => [{ stream: 's', group: 'g', count }];
+
 describe.each(STORES)('%s', (store) => {
   const test = groupTest(store);
 
@@ -67,12 +69,18 @@ describe.each(STORES)('%s', (store) => {
       expect(await dead.post('redrive', { groups, offsets: [1] })).toEqual({
         warnings,
         redriven: 1,
+        destinations: returned(1),
         skipped: 0,
       });
       const again = await receive(api, { member: 'a' });
       expect(attemptsIn(again)).toEqual({ 1: 1 });
       await nack(api, again, { terminal: true });
-      expect(await dead.post('redrive', { groups })).toEqual({ redriven: 2, skipped: 0, warnings });
+      expect(await dead.post('redrive', { groups })).toEqual({
+        redriven: 2,
+        destinations: returned(2),
+        skipped: 0,
+        warnings,
+      });
       expect(offsetsIn(await receive(api, { member: 'a' }))).toEqual([0, 1]);
       expect(offsetsIn(await receive(api, {}, `${STREAM}/groups/other`))).toEqual([]);
       expect(await dead.describe()).toMatchObject({ depth: 0, dead_lettering: 0, dropped: 0 });
@@ -81,7 +89,11 @@ describe.each(STORES)('%s', (store) => {
 
   test('DL12: 2,500 messages return in several steps', async ({ api }) => {
     const dead = await withDead(api, 2_500);
-    expect(await dead.post('redrive', { groups })).toEqual({ redriven: 2_500, skipped: 0 });
+    expect(await dead.post('redrive', { groups })).toEqual({
+      redriven: 2_500,
+      destinations: returned(2_500),
+      skipped: 0,
+    });
     expect(await shown(api)).toMatchObject({ ready: 2_500 });
   });
 

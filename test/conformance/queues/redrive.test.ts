@@ -55,7 +55,14 @@ test('DL11: each message returns to its own queue as it was, with its deliveries
   await a.nack(true);
   await a.nack(true);
   await kill(b, ['other']);
-  expect(await dead.post('redrive')).toEqual({ redriven: 2, skipped: 0 });
+  expect(await dead.post('redrive')).toEqual({
+    redriven: 2,
+    destinations: [
+      { queue: 'a', count: 1 },
+      { queue: 'b', count: 1 },
+    ],
+    skipped: 0,
+  });
   const [back] = await a.nack(true);
   expect(back).toMatchObject({ ...message, redelivered: false });
   expect(back.headers).toEqual(message.headers);
@@ -87,7 +94,11 @@ test('DL11: a message without a queue to return to stays, until one is named', a
     skips: [{ reason: 'destination_gone' }, { reason: 'not_dead_letter' }],
   });
   const other = await newQueue(api, 'other');
-  expect(await dead.post('redrive', { to: 'other' })).toEqual({ redriven: 2, skipped: 0 });
+  expect(await dead.post('redrive', { to: 'other' })).toEqual({
+    redriven: 2,
+    destinations: [{ queue: 'other', count: 2 }],
+    skipped: 0,
+  });
   expect([await dead.texts(), await other.texts()]).toEqual([[], ['orphan', 'plain']]);
 });
 
@@ -133,6 +144,7 @@ timed(
     restartServices(api);
     expect(await dead.post('redrive', { to: 'q', cursor })).toEqual({
       redriven: 2_000,
+      destinations: [{ queue: 'q', count: 2_000 }],
       skipped: 0,
     });
     expect([await dead.texts(), await q.describe()]).toMatchObject([['new'], { depth: 12_000 }]);
@@ -200,7 +212,12 @@ test.for([
     to: 'q',
     ...(limits.overflow && { when_full: 'stop' }),
   });
-  expect(result).toEqual({ redriven: 1, skipped: 0, destination_full: true });
+  expect(result).toEqual({
+    redriven: 1,
+    destinations: [{ queue: 'q', count: 1 }],
+    skipped: 0,
+    destination_full: true,
+  });
   expect([await q.texts(), await dead.texts()]).toEqual([
     ['1', '2', 'a'],
     ['b', 'c'],
@@ -242,7 +259,11 @@ timed(
     const full = await newQueue(api, 'full', { max_length_bytes: 50, overflow: 'reject-publish' });
     await dead.change(deadTo('full'));
     await dead.nack(false);
-    expect(await dead.post('redrive', { offsets: [1] })).toEqual({ redriven: 1, skipped: 0 });
+    expect(await dead.post('redrive', { offsets: [1] })).toEqual({
+      redriven: 1,
+      destinations: [{ queue: 'q', count: 1 }],
+      skipped: 0,
+    });
     expect((await dead.call('redrive', { to: 'full' })).json()).toMatchObject({
       redriven: 0,
       destination_full: true,
@@ -284,6 +305,7 @@ test('DL11: counts and selects dead letters by error type', async ({ api }) => {
   });
   expect(await dead.post('redrive', { error_type: 'rejected' })).toEqual({
     redriven: 1,
+    destinations: [{ queue: 'q', count: 1 }],
     skipped: 0,
   });
   expect(await q.texts()).toEqual(['a']);

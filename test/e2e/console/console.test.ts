@@ -220,7 +220,7 @@ test('why did this job fail: a dead letter with its error, and its way back', as
   await textOf(region(page, 'Message 0')).toContain('not an image');
   await audit(page, 'dead-letter');
   await act(page, 'Redrive message');
-  await textOf(page.getByRole('status')).toBe('Moved 1 message.');
+  await textOf(page.getByRole('status')).toBe('Moved 1 message to resize (1).');
   const again = await jobs.receive();
   await again.nack(again.messages, { terminal: true });
   await act(page, 'Redrive');

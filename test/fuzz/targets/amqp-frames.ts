@@ -1,5 +1,6 @@
 /** Damaged AMQP input decodes or throws an AmqpError, however it is split. Valid content survives storage byte for byte. */
 import assert from 'node:assert/strict';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { AmqpError } from '../../../lib/gateways/amqp/codec/amqp-error.ts';
 import { decodeTable, encodeTable } from '../../../lib/gateways/amqp/codec/field-table.ts';
 import {
@@ -19,6 +20,8 @@ import { encodeProperties } from '../../support/amqp-properties.ts';
 import { attempt } from '../attempt.ts';
 import { mutateBytes } from '../mutate-bytes.ts';
 import { plainTarget } from '../run-rounds.ts';
+
+const PUBLICATION = { principal: ANYONE, nowMs: 0 };
 
 const SIZES = {
   b: 1,
@@ -43,7 +46,7 @@ export const amqpFrames = plainTarget('amqp-frames', 2_000, (chance) => {
   const content = { properties: randomProperties(chance, table), body: chance.bytes(20) };
   const builder = new BatchBuilder();
   builder.add(
-    { ...toMetadata(decodeProperties(content.properties), 0), body: content.body },
+    { ...toMetadata(decodeProperties(content.properties), PUBLICATION), body: content.body },
     'message',
   );
   const record = decodeRecord(new VarintReader(builder.finish().batch.records));
@@ -73,7 +76,8 @@ function decodeAll(source, step) {
       reader.read(source.subarray(start, start + step), ({ type, payload }) => {
         if (type === FRAME.header)
           seen.push(
-            toMetadata(decodeProperties(decodeContentHeader(payload).properties), 0).properties,
+            toMetadata(decodeProperties(decodeContentHeader(payload).properties), PUBLICATION)
+              .properties,
           );
         else seen.push(type === FRAME.method ? decodeMethod(payload) : payload);
       });

@@ -338,7 +338,11 @@ test.for([
   await status(ALL, `POST ${path}/groups/g/nack`, { claim, terminal: true });
   const request = ['POST /v1/queues/dead/redrive', { groups: true }];
   expect(await status('read:*/* write:*/* configure:*/dead', ...request)).toBe(403);
-  expect(await json('read:*/dead configure:*/s', ...request)).toEqual({ redriven: 1, skipped: 0 });
+  expect(await json('read:*/dead configure:*/s', ...request)).toEqual({
+    redriven: 1,
+    destinations: [{ stream: kind === 'streams' ? 's' : 's-0', group: 'g', count: 1 }],
+    skipped: 0,
+  });
 });
 
 test('DL12: a stream that is only named like a partition inherits no permission', async () => {
