@@ -27,6 +27,7 @@ import type { Context } from '../shared/context.ts';
 import { withDeadLetterFlags } from '../shared/dead-letter-flags.ts';
 import { look } from '../shared/delayed-look.ts';
 import { table } from '../shared/format.ts';
+import { missingReadScope } from '../shared/read-scope.ts';
 
 const WORST_FIRST = ['held', 'stuck', 'waiting', 'healthy'] as const;
 
@@ -41,7 +42,7 @@ export function addStatus(program: Command, context: Context): void {
     .command('status')
     .description('show the service, your identity and the health of each group and queue')
     .option('--prefix <text>', 'only streams and queues whose names start with this')
-    .option('--check', 'exit with 1 if anything is stuck or held')
+    .option('--check', 'exit with 1 if anything is stuck or held, or you have no read scope')
     .addHelpText('after', examples('status', 'status --prefix orders --check'))
     .action(async ({ check, ...selection }) => {
       const { client, address } = context;
@@ -85,6 +86,9 @@ export function addStatus(program: Command, context: Context): void {
         await context.write(work.flatMap(adviceLines).join(''));
         await context.write(work.map(holdLines).join(''));
       }
+      const blindness = missingReadScope(identity.scopes, selection.prefix);
+      if (blindness && check) throw new Error(blindness);
+      if (blindness) context.warn(blindness);
       if (check) requireProgress(work);
     });
 }
@@ -228,9 +232,14 @@ function damageList() {
   return { readable, damaged };
 }
 
+interface Sources {
+  readonly streams: readonly StreamInfo[];
+  readonly superStreams: readonly { readonly name: string }[];
+}
+
 async function describeGroups(
   client: Client,
-  streams: readonly StreamInfo[],
+  { streams, superStreams }: Sources,
   readable: ReturnType<typeof damageList>['readable'],
 ): Promise<DescribedGroup[]> {
   const owners = await partitionOwners(client);
@@ -253,6 +262,14 @@ async function describeGroups(
     const isShared = superStream && (await add(superStream, { superStream, name }));
     if (!isShared) await add(stream, { stream, name });
   });
+  // A scope on a super stream need not cover its partitions.
+  const covered = new Set(streams.map(({ name }) => owners.get(name)));
+  const others = superStreams.filter(({ name }) => !covered.has(name));
+  await loadEach(others, undefined, async ({ name: superStream }) => {
+    const listing = collect(client.superStream(superStream).groups());
+    for (const { name } of (await readable(listing, superStream, 'super stream')) ?? [])
+      await add(superStream, { superStream, name });
+  });
   return [...groups.values()];
 }
 
@@ -271,7 +288,8 @@ async function survey(
   const queues = await loadEach(selected, undefined, ({ name }) =>
     readable(client.queue(name).describe(), name, 'queue'),
   );
-  const groups = await describeGroups(client, streams, readable);
+  const superStreams = (await optional(collect(client.superStreams(selection)))) ?? [];
+  const groups = await describeGroups(client, { streams, superStreams }, readable);
   const parked = await deadLetterQueues(
     client,
     all,

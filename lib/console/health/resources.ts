@@ -60,7 +60,11 @@ export async function loadSection(
       [...owners].flatMap(([name, owner]) => (name <= (range.startAfter ?? '') ? owner : [])),
     );
     let left = limit;
-    for await (const item of client[kind]({ ...range, limit: limit + owners.size })) {
+    const listed = client[kind]({ ...range, limit: limit + owners.size });
+    const partitions = [...owners.keys()].filter(
+      (name) => name.startsWith(range.prefix ?? '') && name > (range.startAfter ?? ''),
+    );
+    for await (const item of withPartitions(listed, partitions)) {
       const owner = owners.get(item.name);
       if (owner !== undefined && shown.has(owner)) continue;
       if (owner !== undefined) shown.add(owner);
@@ -103,6 +107,20 @@ export async function loadSection(
     lag: Math.max(...latest.map(({ lag }) => lag ?? 0), 0),
   });
   return { kind, rows, totals, next };
+}
+
+/** Merges partitions into a list by name. The list omits those that the caller can read only through their super stream. */
+async function* withPartitions(
+  listed: AsyncIterable<{ name: string }>,
+  partitions: readonly string[],
+): AsyncGenerator<{ name: string }> {
+  const pending = partitions.toSorted().map((name) => ({ name }));
+  for await (const item of listed) {
+    const later = pending.findIndex(({ name }) => name > item.name);
+    yield* pending.splice(0, later < 0 ? pending.length : later);
+    yield item;
+  }
+  yield* pending;
 }
 
 function problemsOf(parent: readonly [string, string], groups: readonly GroupStatus[]): Problem[] {

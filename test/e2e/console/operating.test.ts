@@ -2,6 +2,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished } from 'vitest';
+import { startServer } from '../../../lib/cli/start-server.ts';
+import { connect } from '../../../lib/client/connect.ts';
+import { sign, TOKEN_SETTINGS } from '../../support/tokens.ts';
 import { act, audit, press, region, test, textOf } from './browser.ts';
 
 test('the header and a dialog name the service, also through varve console', async ({
@@ -114,4 +117,23 @@ test('finds text that was published with JSON escapes', async ({ page, url, varv
 
   await textOf(page.getByRole('table')).toContain('escaped');
   await textOf(page.getByRole('table')).not.toContain('backslash');
+});
+
+test('A19: the overview shows a held group of a super stream whose partitions are not readable', async ({
+  page,
+}) => {
+  await using server = await startServer({ env: TOKEN_SETTINGS });
+  const { url } = server;
+  const owner = connect({ url, token: await sign({ scope: 'configure:*/* write:*/* read:*/*' }) });
+  await owner.superStream('clicks').declare({ partitions: 2 });
+  await owner.superStream('clicks').publish({ key: 'ada', text: 'a' });
+  const group = owner.group({ superStream: 'clicks', name: 'count' });
+  await group.declare({ ordering: 'key', onFailure: 'hold' });
+  const claim = await group.receive({ member: 'm' });
+  await claim.nack(claim.messages, { terminal: true });
+
+  await page.goto(url);
+  await page.getByLabel('Token').fill(await sign({ scope: 'read:*/clicks' }));
+  await press(page, 'Sign in');
+  await textOf(page.locator('main')).toMatch(/Needs attention.*clicks \/ count.*held/s);
 });
