@@ -16,6 +16,11 @@ import { filesBelow, readSource } from '../tidy/source-files.ts';
 const PAGES = ['quick-start', 'publishing', 'handling']
   .map((name) => readSource(`docs/${name}.md`).text)
   .join('');
+/** The publishing half of the client guide's example. */
+const PUBLISHER = `${/^import [^`]*?varve\.publisher\([^`]*?close\(\);/m
+  .exec(readSource('docs/client.md').text)?.[0]
+  .replace("url: 'http://127.0.0.1:4600'", '')}
+console.log('offset', offset);`;
 const ORDER = { id: '1', tenant: 'ada', total: 12, currency: 'EUR' };
 const DEPOSIT = { key: 'ada', json: { type: 'Deposited', id: '1', cents: 5 } };
 const NO_FAILURES = '"batchItemFailures":[]';
@@ -37,6 +42,7 @@ function writeProject(): void {
   mkdirSync(join(project, 'ledger'));
   for (const { path, text } of filesBelow('examples/ledger', ['.ts', '.yaml']))
     save(`ledger/${basename(path)}`, text);
+  save('till.ts', PUBLISHER);
   save('package.json', '{"type":"module"}');
   symlinkSync(resolve('node_modules'), join(project, 'node_modules'));
 }
@@ -71,6 +77,7 @@ beforeAll(async () => {
 beforeAll(async () => {
   const owner = await createResources();
   await owner.stream('orders').publish({ json: ORDER });
+  await owner.stream('bills').declare();
   await owner.stream('accounts').publish(DEPOSIT);
 });
 
@@ -119,4 +126,9 @@ test.for([
 
 test('a program fails with the scope of another stream', async () => {
   await expect(runProgram('delay.ts', 'write:*/orders')).rejects.toThrow('status: 403');
+});
+
+test('A20: a named publisher needs only write, also to resume after a restart', async () => {
+  for (const offset of [0, 1])
+    expect(await runProgram('till.ts', 'write:*/bills')).toBe(`offset ${offset}\n`);
 });

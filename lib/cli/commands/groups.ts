@@ -102,11 +102,11 @@ function addSettings(groups: Command, context: Context, group: GroupOf): void {
       position,
     )
     .action(async (stream, name, options) => {
-      const { dead_left_behind: dead } = await group(stream, name).create(
-        await settingsWithBackoff(options),
-      );
+      const created = await group(stream, name).create(await settingsWithBackoff(options));
+      const { dead_left_behind: dead } = created;
+      const info = await unlessForbidden(group(stream, name).info());
       await context.print(
-        { ...(await group(stream, name).info()), dead_left_behind: dead },
+        { ...(info ?? created), dead_left_behind: dead },
         `group ${name} is ready${dead ? `; ${leftBehindNote(dead)}` : ''}`,
       );
     });
@@ -180,15 +180,24 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
   withYes(groups.command('seek <stream> <group> <position>'))
     .description('move a group, ending its open claims')
     .action(async (...[stream, name, from, { yes }]) => {
-      const { lag } = await group(stream, name).info();
+      const before = await unlessForbidden(group(stream, name).info());
+      const lag = before ? `Group ${name} has a lag of ${before.lag.messages}. ` : '';
       await context.confirm(
-        `Group ${name} has a lag of ${lag.messages}. Skip its messages before ${from}, and deliver all later ones again?`,
+        `${lag}Skip ${before ? 'its messages' : `the messages of ${name}`} before ${from}, and deliver all later ones again?`,
         yes,
       );
       await group(stream, name).seek(position(from));
-      const info = await group(stream, name).info();
-      await context.print(info, `moved group ${name}; its lag is now ${info.lag.messages}`);
+      const info = before && (await group(stream, name).info());
+      await context.print(
+        info ?? { name },
+        `moved group ${name}${info ? `; its lag is now ${info.lag.messages}` : ''}`,
+      );
     });
+}
+
+/** A description needs `read`, which a caller that changes the group need not have (SPEC A20). */
+function unlessForbidden<Value>(request: Promise<Value>): Promise<Value | undefined> {
+  return request.catch((error) => (error.code === 'forbidden' ? undefined : Promise.reject(error)));
 }
 
 export async function printErrorCounts(

@@ -1,6 +1,7 @@
 /** Routes that publish to a stream and inspect its named publishers (SPEC D8). */
 
 import * as z from 'zod';
+import { permits } from '../../core/access/permission.ts';
 import type { PublisherEntry } from '../../ports/log-store.ts';
 import { authorizeCreate } from '../../services/access/authorize.ts';
 import { isFirstPublish, publishMessages } from '../../services/publish/publish-messages.ts';
@@ -123,10 +124,11 @@ export const publisherRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/streams/:stream/publishers/:publisher',
     permission: 'read',
+    alsoAdmits: (principal, stream) => permits(principal, 'write', stream),
     tag: 'Publishers',
     summary: 'Get a publisher',
     description:
-      'Returns the highest stored publishing id, after which a restarted publisher resumes. An unknown publisher gets 404.',
+      'Returns the highest stored publishing id, after which a restarted publisher resumes. An unknown publisher gets 404. `write` also allows this request.',
     response: cacheableJson('The publisher.', publisherSchema),
     errors: [...STREAM_ERRORS, 'publisher_not_found'],
     handle: async ({ components, params }) =>

@@ -1,6 +1,7 @@
 /** Routes that manage super streams and publish to them (SPEC SS1-SS5, D8). */
 
 import * as z from 'zod';
+import { permits } from '../../core/access/permission.ts';
 import { DECLARATION_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import { parseSuperStream } from '../../core/super-streams/parse-super-stream.ts';
 import { parseRetentionChange } from '../../core/super-streams/retention-change.ts';
@@ -198,10 +199,11 @@ export const superStreamRoutes: readonly Route[] = [
     method: 'GET',
     path: `${PATH}/publishers/:publisher`,
     permission: 'read',
+    alsoAdmits: (principal, name) => permits(principal, 'write', name),
     tag: 'Super streams',
     summary: 'Get a super stream publisher',
     description:
-      'A restarted publisher resumes after `max`. Returns 404 if no partition knows the publisher.',
+      'A restarted publisher resumes after `max`. Returns 404 if no partition knows the publisher. `write` also allows this request.',
     response: cacheableJson('The publisher.', superStreamPublisher),
     errors: [...SUPER_STREAM_ERRORS, 'publisher_not_found'],
     async handle({ components, params: { super_stream: name, publisher } }) {

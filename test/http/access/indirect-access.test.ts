@@ -56,6 +56,19 @@ test('DL11: a redrive needs write on every destination', async () => {
   expect(await json('read:*/dead write:*/q', line)).toMatchObject({ redriven: 1 });
 });
 
+test.for([
+  ['streams', {}],
+  ['super-streams', { partitions: 2 }],
+])('A20: write allows asking for one publisher of %s', async ([kind, settings]) => {
+  const { status } = await setUp();
+  await status(ALL, `PUT /v1/${kind}/s`, settings);
+  await status(ALL, `POST /v1/${kind}/s/messages?publisher=p`, {
+    messages: [{ key: 'k', text: 'm', publishing_id: 7 }],
+  });
+  expect(await status('write:*/s', `GET /v1/${kind}/s/publishers/p`)).toBe(200);
+  expect(await status('write:*/other', `GET /v1/${kind}/s/publishers/p`)).toBe(403);
+});
+
 test('A5: create=true needs configure only for a missing stream', async () => {
   const { status } = await setUp();
   expect(await status('write:*/*', 'POST /v1/streams/a/messages?create=true', 'x')).toBe(200);

@@ -25,7 +25,12 @@ const RULES = [
   [/:queue\/(get|purge|redrive|discard)$/, ['read']],
   [/./, ['configure']],
 ];
-const ALTERNATIVES = { purgeQueue: 'configure', cancelSelectedDelayed: 'configure' };
+const ALTERNATIVES = {
+  purgeQueue: 'configure',
+  cancelSelectedDelayed: 'configure',
+  getPublisher: 'write',
+  getSuperStreamPublisher: 'write',
+};
 const GRANTS = ['configure', 'write', 'read', 'tag:monitoring', 'tag:policymaker', 'tag:push'];
 const scopes = (grants, ...names) =>
   grants
