@@ -57,7 +57,11 @@ export async function followResponse(
   const encoding = bodyEncoding(parameters.body);
   return {
     status: 200,
-    headers: metadataHeaders(request, following.metadata, { format }),
+    headers: {
+      ...metadataHeaders(request, following.metadata, { format }),
+      // Otherwise nginx holds messages back until its buffer is full (SPEC LR26).
+      'x-accel-buffering': 'no',
+    },
     live: {
       closing: request.closing,
       async run(signal, write) {
