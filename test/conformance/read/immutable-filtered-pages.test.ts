@@ -6,7 +6,7 @@ import { createStream, STREAM } from '../../support/publish/publish-steps.ts';
 import { publishAll, readByBody, valued } from '../../support/read/filter-steps.ts';
 import { offsetsOf, pageOf, range } from '../../support/read/read-steps.ts';
 
-const FOR_EVER = 'private, max-age=31536000, immutable';
+const CACHEABLE = 'private, no-cache';
 
 /** Sealed segments [0, 10), [10, 20), and an active one from 20 on; every third message is `foo`. */
 async function prepare(api: Api): Promise<void> {
@@ -21,7 +21,7 @@ function get(api: Api, query: string, headers: { readonly [name: string]: string
   return api.call(`GET ${STREAM}/messages?${query}`, { headers });
 }
 
-const isKept = ({ headers }: Answer) => headers.get('cache-control') === FOR_EVER;
+const isKept = ({ headers }: Answer) => headers.get('cache-control') === CACHEABLE;
 const etagOf = ({ headers }: Answer) => headers.get('etag') ?? '';
 
 test('LR6: a filtered page that limit ends within sealed segments is cacheable and stable', async ({

@@ -5,7 +5,7 @@ import { test } from '../../support/api-test.ts';
 import { createStream, numbered, publish, STREAM } from '../../support/publish/publish-steps.ts';
 import { publishEach } from '../../support/read/read-steps.ts';
 
-const FOR_EVER = 'private, max-age=31536000, immutable';
+const CACHEABLE = 'private, no-cache';
 
 /** Sealed segments [0, 10), [10, 20), and an active one from 20 on. */
 async function prepare(api: Api): Promise<void> {
@@ -17,14 +17,14 @@ function read(api: Api, query: string, headers: { readonly [name: string]: strin
   return api.call(`GET ${STREAM}/messages?${query}`, { headers });
 }
 
-const isKept = ({ headers }: Answer) => headers.get('cache-control') === FOR_EVER;
+const isKept = ({ headers }: Answer) => headers.get('cache-control') === CACHEABLE;
 
 describe('a page within sealed segments', () => {
-  test('LR6: is cacheable indefinitely, and omits the fields that change', async ({ api }) => {
+  test('LR6: is cacheable, and omits the fields that change', async ({ api }) => {
     await prepare(api);
     const response = await read(api, 'from=0&limit=5');
 
-    expect(response.headers.get('cache-control')).toBe(FOR_EVER);
+    expect(response.headers.get('cache-control')).toBe(CACHEABLE);
     expect(response.headers.get('etag')).toContain(response.headers.get('varve-stream-id'));
     expect(response.headers.get('vary')).toContain('Accept, Accept-Encoding, Authorization');
     expect(response.json()).toMatchObject({ next: 5, poll_after_ms: 0 });

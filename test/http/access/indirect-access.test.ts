@@ -185,9 +185,10 @@ test.each([
 });
 
 test('A7: an immutable page is cached privately, and only while the token is valid', async () => {
-  const { api, status } = await setUp();
+  const { api, status, json } = await setUp();
   for (const text of 'xyz') await status(ALL, 'POST /v1/streams/a/messages', text);
-  const line = 'GET /v1/streams/a/messages?from=0&limit=1';
+  const { stream_id: id } = await json(ALL, 'GET /v1/streams/a');
+  const line = `GET /v1/streams/a/messages?from=0&limit=1&if_stream_id=${id}`;
   const { headers } = await api.call(line, { headers: await bearer(ALL, expiresIn(60)) });
   expect(headers.get('cache-control')).toBe('private, max-age=60, immutable');
   expect(headers.get('vary')).toContain('Authorization');

@@ -80,7 +80,7 @@ test.each([
 test('A18: a key gets no cacheable page', async () => {
   const call = await openFeed();
   const page = `${READ}?from=0&limit=1&key=ada`;
-  expect((await call('view:*/feed', page)).headers.get('cache-control')).toContain('immutable');
+  expect((await call('view:*/feed', page)).headers.get('cache-control')).toBe('private, no-cache');
   expect((await call(ADA, page)).headers.get('cache-control')).toBe('no-store');
 });
 
