@@ -1,6 +1,7 @@
 /** Declares an exchange, manages its bindings and publishes through it. */
 import { badAnswer, ClientError } from './client-error.ts';
 import { declarationOf } from './declaration.ts';
+import { notWritten } from './internal/redirects.ts';
 import type { JsonMembers } from './message.ts';
 import { normalize, requireObject } from './options.ts';
 import {
@@ -107,9 +108,11 @@ export class Exchange {
   /** Also takes a description. */
   bind(binding: BindingOptions | Binding): Promise<Binding>;
   bind(binding: BindingOptions): Promise<Binding>;
-  bind(binding: BindingOptions | Binding): Promise<Binding> {
+  async bind(binding: BindingOptions | Binding): Promise<Binding> {
     const body = declarationOf('binding', { destination_type: 'stream', ...binding });
-    return this.#resource.at('bindings').call('POST', { body });
+    const bound = await this.#resource.at('bindings').call<Binding>('POST', { body });
+    if (typeof bound.properties_key !== 'string') throw notWritten('a binding');
+    return bound;
   }
 
   /** Takes a result of {@link bind} or {@link bindings}. */

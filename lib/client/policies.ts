@@ -2,6 +2,7 @@
 
 import { ClientError } from './client-error.ts';
 import { declarationOf } from './declaration.ts';
+import { notWritten } from './internal/redirects.ts';
 import { jsonText } from './json-request.ts';
 import { type Warning, warningsOf } from './options.ts';
 import type { DeleteOptions, Resource } from './resource.ts';
@@ -114,8 +115,12 @@ export class Definitions {
     { onProgress, ...options }: ImportOptions = {},
   ): Promise<ImportResult> {
     const body = jsonText(document, this.#resource.tools.warn);
-    const send = (query: object) =>
-      this.#resource.call<ImportPart>('POST', { query: { ...options, ...query }, body });
+    const send = async (own: object): Promise<ImportPart> => {
+      const query = { ...options, ...own };
+      const part = await this.#resource.call<ImportPart>('POST', { query, body });
+      if (!Array.isArray(part.changes)) throw notWritten('the result of an import');
+      return part;
+    };
     let { progress, ...result } = await send({ partial: true }).catch((error: unknown) => {
       // An older server does not know the parameter.
       if (error instanceof ClientError && error.details['field'] === 'partial') return send({});

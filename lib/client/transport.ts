@@ -4,6 +4,7 @@
  */
 import type { SideEffects } from '../wire/error-codes.ts';
 import { ClientError } from './client-error.ts';
+import { isPageForPublish, notWritten, withRedirectAdvice } from './internal/redirects.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
 import { answerError } from './problem.ts';
 import { type Timer, within } from './timer.ts';
@@ -110,6 +111,7 @@ async function send(
     ...(body && { body }),
     signal,
   });
+  if (isPageForPublish(request, response)) throw notWritten('the result of a publish');
   if (response.ok) return response;
   const { status } = response;
   const text = await response.text();
@@ -126,7 +128,7 @@ async function send(
       error,
     );
   }
-  throw error;
+  throw withRedirectAdvice(error, request, response);
 }
 
 function address(url: string, { path, query = {} }: ClientRequest): string {
