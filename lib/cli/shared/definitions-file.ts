@@ -7,6 +7,7 @@ import type * as Yaml from 'yaml';
 import { asFields } from '../../wire/fields.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { UsageError } from './arguments.ts';
+import { editedJson, jsonWarnings } from './json-definitions.ts';
 import { lineIn, yamlWarnings } from './yaml-warnings.ts';
 
 const TOO_LARGE = `the definitions exceed the ${REQUEST_BYTES_MAX / 2 ** 20} MiB of an import, as JSON with aliases expanded; split the file`;
@@ -31,16 +32,9 @@ export async function definitionsJson(
     if (encoding === 'utf-8' && !isUtf8(bytes))
       throw new Error('not valid UTF-8; save it as UTF-8');
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    const isJson = !edit && /^\s*\{\s*["}]/.test(text);
-    const json = isJson
-      ? text
-      : fromYaml(await import('yaml'), text.replace(/\r(?!\n)/g, '\n'), options);
-    // JSON is also YAML, but that parser is slow.
-    if (isJson && text.includes('${')) {
-      const yaml = await import('yaml');
-      for (const warning of yamlWarnings(yaml, yaml.parseDocument(text), text))
-        options.warn(warning);
-    }
+    const json =
+      fromJson(text, options) ??
+      fromYaml(await import('yaml'), text.replace(/\r(?!\n)/g, '\n'), options);
     if (json === 'null') throw new Error('there are no definitions in it');
     if (Buffer.byteLength(json) > REQUEST_BYTES_MAX) throw new Error(TOO_LARGE);
     return json;
@@ -49,6 +43,13 @@ export async function definitionsJson(
       cause: error,
     });
   }
+}
+
+function fromJson(text: string, { edit, warn }: ReadOptions): string | undefined {
+  if (!/^\s*\{\s*["}]/.test(text)) return undefined;
+  const json = edit ? editedJson(text, edit) : text;
+  if (json !== undefined) for (const warning of jsonWarnings(text)) warn?.(warning);
+  return json;
 }
 
 function fromYaml(

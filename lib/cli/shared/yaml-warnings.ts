@@ -3,7 +3,7 @@ import type * as Yaml from 'yaml';
 
 /** Values under these fields are compared with headers, or sent as headers. */
 const MATCHED_FIELDS: ReadonlySet<string> = new Set(['filter', 'headers', 'bindings']);
-const WARNINGS_MAX = 100;
+export const WARNINGS_MAX = 100;
 
 export function lineIn(source: string, node: Yaml.Node): string {
   return `line ${source.slice(0, node.range?.[0]).split('\n').length}`;
@@ -59,7 +59,10 @@ function scalarProblem(
 }
 
 /** Shows no part of the value, which may be a credential. */
-function variableProblem(value: string, [section, field]: readonly string[]): string | undefined {
+export function variableProblem(
+  value: string,
+  [section, field]: readonly string[],
+): string | undefined {
   const isMessage = section === 'schedules' && field === 'message';
   if (isMessage || !/\$\{[^{}]+\}|\$\{\{/.test(value)) return undefined;
   return `contains \${…}, which stays text; write the value itself, or replace variables first, such as with envsubst`;
