@@ -146,6 +146,17 @@ describe('CSV rows', () => {
     });
   });
 
+  test('refuse a long run of zeros that is no number, without backtracking over it', async () => {
+    const rows = chunked(`a\n000\n0010.50\n${'0'.repeat(300_000)}!\n`, 1e6);
+    const records = [];
+    const readAll = async () => {
+      for await (const batch of csvRecords(rows, { numbers: ['a'] }, { warn() {}, note() {} }))
+        records.push(...batch.map(String).filter(Boolean));
+    };
+    await expect(readAll()).rejects.toThrow('in column a is not a number');
+    expect(records).toEqual(['{"a":0}', '{"a":10.50}']);
+  });
+
   test.for([
     ['a,b\n1,2\nTotal,2', /row 3 looks like a total/],
     ['Who,,Place\nid,name,town\nx,a,b', /column 2, which has no name.*--header-row/],

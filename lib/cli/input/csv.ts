@@ -211,7 +211,7 @@ class Table {
     if (cell === '') return 'null';
     const { decimalComma } = this.#options;
     const [, sign = '', whole, mark, fraction = '', exponent = ''] =
-      /^(?:\+|(-))?(?=[.,]?\d)0*(\d*)(?:([.,])(\d+))?(e[+-]?\d+)?$/i.exec(cell) ?? [];
+      /^(?:\+|(-))?(?=[.,]?\d)0*([1-9]\d*|)(?:([.,])(\d+))?(e[+-]?\d+)?$/i.exec(cell) ?? [];
     if (whole !== undefined && (mark === undefined || (mark === ',') === Boolean(decimalComma)))
       return `${sign}${whole || 0}${mark ? '.' : ''}${fraction}${exponent}`;
     const fix =
