@@ -14,7 +14,7 @@ const REJECTIONS: ReadonlyMap<number, string> = new Map([
   ],
   [
     413,
-    'it is too large. Lambda accepts 6 MB after JSON escaping; send fewer or smaller messages per request',
+    "it is too large; send fewer or smaller messages per request, or raise a proxy's limit to 4 MiB. Lambda accepts 6 MB after JSON escaping",
   ],
   [
     429,
