@@ -1,20 +1,24 @@
 /** Fixtures: a real server, and a page that fails its test on an exception, a CSP violation or an external request. */
 import { execSync } from 'node:child_process';
 import axe from 'axe-core';
-import { chromium } from 'playwright-core';
+import { type Browser, chromium } from 'playwright-core';
 import { test as base, expect } from 'vitest';
 import { startServer } from '../../../lib/cli/start-server.ts';
 import { connect } from '../../../lib/client/connect.ts';
 
 const WIDE = { width: 1280, height: 800 };
 
+export function launchChromium(flags: readonly string[] = []): Promise<Browser> {
+  return chromium.launch({
+    executablePath: process.env.CHROMIUM ?? String(execSync('command -v chromium')).trim(),
+    args: ['--disable-quic', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1', ...flags],
+  });
+}
+
 export const test = base
   // biome-ignore lint/correctness/noEmptyPattern: Vitest reads a fixture's dependencies from this pattern.
   .extend('browser', { scope: 'file' }, async ({}, { onCleanup }) => {
-    const browser = await chromium.launch({
-      executablePath: process.env.CHROMIUM ?? String(execSync('command -v chromium')).trim(),
-      args: ['--disable-quic', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
-    });
+    const browser = await launchChromium();
     onCleanup(() => browser.close());
     return browser;
   })

@@ -1,6 +1,6 @@
 import { defineConfig } from 'vitest/config';
 
-/** Needs `chromium` on PATH, or its path in CHROMIUM. */
+/** Needs `chromium` on PATH, or its path in CHROMIUM, and also nginx and openssl. */
 export default defineConfig({
   test: {
     root: '.',
