@@ -3,6 +3,7 @@
  * and header equality (SPEC F3).
  */
 
+import { headerFields } from '../log/header-fields.ts';
 import { storedName } from '../log/http-headers.ts';
 import type { GeoPoint } from './filter.ts';
 import { outerNumbers } from './outer-numbers.ts';
@@ -31,7 +32,7 @@ export class FilterHeaders {
   }
 
   get members(): HeaderFields {
-    this.#fields ??= parseFields(this.#text);
+    this.#fields ??= headerFields(this.#text);
     return this.#fields;
   }
 
@@ -79,15 +80,6 @@ export function wantedTexts(texts: readonly string[]): WantedTexts {
 export function comparedText(value: unknown): string | undefined {
   if (typeof value === 'string') return value;
   return isObject(value) ? undefined : String(value);
-}
-
-function parseFields(text: string): HeaderFields {
-  try {
-    const parsed: unknown = JSON.parse(text);
-    return isObject(parsed) && !Array.isArray(parsed) ? parsed : {};
-  } catch {
-    return {};
-  }
 }
 
 function isObject(value: unknown): value is HeaderFields {

@@ -5,6 +5,7 @@
 
 import type { RequestedDelay } from '../../core/delayed/delay.ts';
 import type { SentHeaders } from '../../core/log/deduplication-warnings.ts';
+import { headerFields } from '../../core/log/header-fields.ts';
 import { markedText } from '../../core/log/http-headers.ts';
 import type { MessageKey } from '../../core/log/idempotency.ts';
 import { MESSAGES_PER_REQUEST_MAX } from '../../core/log/limits.ts';
@@ -18,7 +19,7 @@ import {
 } from '../../core/log/message.ts';
 import { propertiesError } from '../../core/log/properties.ts';
 import type { Batch } from '../../ports/log-store.ts';
-import { compactJson, dropFields, scanFields, withoutFields } from '../../wire/json-text.ts';
+import { compactJson, dropFields, withoutFields } from '../../wire/json-text.ts';
 import { encodeRecords, recordBytes, type WireRecord } from '../../wire/record.ts';
 import type { DelayRequest } from '../delayed/delay-messages.ts';
 import { withPlainName } from '../exchanges/blind-copies.ts';
@@ -194,7 +195,7 @@ function storedHeaders(
   path: string,
   isAmqp: boolean,
 ): Uint8Array | undefined {
-  const named = text.includes(BACKSLASH) ? namedBySource(text) : parsed;
+  const named = text.includes(BACKSLASH) ? headerFields(decoder.decode(text)) : parsed;
   const plan = planHeaders(named, isAmqp);
   if (plan.kind === 'reject') throw messageError(plan, path);
   if (Object.keys(parsed).length === 0) return undefined;
@@ -203,18 +204,6 @@ function storedHeaders(
   const remove = markedText(kept) ? dropFields : withoutFields;
   if (plan.dropped.length > 0) return nonEmpty(remove(kept, new Set(plan.dropped)));
   return kept.includes(LINE_FEED) || kept.includes(CARRIAGE_RETURN) ? compactJson(kept) : kept;
-}
-
-/**
- * Reads header names from the source text. In V8 13.6 (Node 24.21), JSON.parse can confuse an escaped name with an
- * earlier object's name that is spelled like the escape, so an escaped `x-death` could bypass validation.
- */
-function namedBySource(text: Uint8Array): JsonObject {
-  const members = scanFields(text, 0).map(({ name, value }): [string, unknown] => [
-    name,
-    JSON.parse(decoder.decode(text.subarray(value.start, value.end))),
-  ]);
-  return Object.fromEntries(members);
 }
 
 function nonEmpty(objectText: Uint8Array): Uint8Array | undefined {

@@ -1,6 +1,7 @@
 /** Removes headers from a record, and omits the header object if it becomes empty. */
 
 import type { Fields } from '../../core/log/field-table.ts';
+import { headerFields } from '../../core/log/header-fields.ts';
 import { markedText } from '../../core/log/http-headers.ts';
 import type { Batch } from '../../ports/log-store.ts';
 import { dropFields, withoutFields } from '../../wire/json-text.ts';
@@ -37,7 +38,7 @@ const decoder = new TextDecoder();
 
 /** Parses a record's headers or properties. */
 export function parsePart(part: Uint8Array | undefined): Fields {
-  return part === undefined ? {} : JSON.parse(decoder.decode(part));
+  return part === undefined ? {} : headerFields(decoder.decode(part));
 }
 
 export function decodeBatch({ records, count }: Pick<Batch, 'records' | 'count'>): WireRecord[] {

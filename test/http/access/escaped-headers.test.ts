@@ -60,3 +60,12 @@ test('A21: a headers exchange routes by an escaped name, and beside a deep value
   await publish(ALL, 'exchanges/by-kind', [...lookalikes('kind', '1'), `{"d":${DEEP},"kind":1}`]);
   expect(await json(ALL, 'GET /v1/queues/q')).toMatchObject({ depth: 2 });
 });
+
+test('A21: a filter matches an escaped name', async () => {
+  const { publish, status, json } = await setUp();
+  await status(ALL, 'PUT /v1/streams/s');
+  await publish(ALL, 'streams/s', lookalikes('kind', '"a"'));
+  const filter = encodeURIComponent('{"kind":"a"}');
+  const { messages } = await json(ALL, `GET /v1/streams/s/messages?filter=${filter}`);
+  expect(messages).toMatchObject([{ offset: 1 }]);
+});
