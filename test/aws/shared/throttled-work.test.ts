@@ -18,7 +18,7 @@ const { signal } = new AbortController();
 const names = (prefix, count) => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
 
 /** Returns a function that opens an instance whose table takes only so many items of one kind of write. */
-function rationed(store, isRationed) {
+function rationed(store, isRationed, layout?) {
   const written = [];
   const open = (ration) => {
     let left = ration;
@@ -29,7 +29,7 @@ function rationed(store, isRationed) {
       written.push(...items);
       return await send();
     };
-    return store.another({ table: (table) => interceptTable(table, interceptor) });
+    return store.another({ layout, table: (table) => interceptTable(table, interceptor) });
   };
   return { open, written };
 }
@@ -46,7 +46,10 @@ async function whileClockRuns({ clock }, work) {
 test('a full journal is spilled by publishes that each get a few writes through', async () => {
   const store = openMemoryAws();
   await createStream(store);
-  const { open, written } = rationed(store, (method, { item }) => method === 'put' && item.p);
+  // Two batches fill the journal at layout 11.
+  const layout = { writable: async (needed) => needed <= 11 };
+  const isEntry = (method, { item }) => method === 'put' && item.p;
+  const { open, written } = rationed(store, isEntry, layout);
   const send = (instance, keys) => publish(instance, keyed(keys, { timeMs: START_MS }));
   for (const prefix of 'ab') await send(open(0), names(prefix, 100));
 

@@ -2,11 +2,14 @@
 import { describe, expect, test } from 'vitest';
 import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { encodeDetails, entryHash, hashText } from '../../../lib/aws/values/journal.ts';
+import { ENTRIES_KEPT } from '../../../lib/aws/values/spill-journal.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import * as steps from '../../contract/publish/value-steps.ts';
 import { START_MS } from '../../support/api.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
+import { watchRequests } from '../../support/aws/watch-requests.ts';
+import { settle } from '../../support/manual-clock.ts';
 import { keysOf, maintain } from '../segments/segment-steps.ts';
 
 const DAY_MS = 86_400_000;
@@ -133,19 +136,95 @@ test('M2: a request of many more values than the cache holds leaves its last one
   ]);
 });
 
-test('a journal that crashed processes left full is spilled by the next publish', async () => {
-  const store = openMemoryAws();
-  await createStream(store);
+/** Publishes batches of 100 keys from a process that never removes an entry from the journal. */
+async function leaveBatches(store, count, prefix = 'b') {
   const crashing = store.another(
     updating((request, send) => (isSpill(request) ? Promise.reject(new Error('ended')) : send())),
   );
-  await publish(crashing, keyed(names('a', 100)), keyed(names('b', 100)));
-  expect(await journalLength(store)).toBe(200);
+  for (const name of names(prefix, count))
+    await timed(store, publish(crashing, keyed(names(`${name} `, 100))));
+}
 
-  expect(await timed(store, kinds(store, keyed(['c']), keyed(['a0', 'b99'])))).toMatchObject({
-    value: ['stored', 'duplicate'],
+describe('M14: a journal that crashed processes left full', () => {
+  const layoutOf = (version) => ({ writable: async (needed) => needed <= version });
+
+  test.each([
+    ['takes batches, at layout 12', 12, 7],
+    ['takes batches, at layout 11', 11, 2],
+  ])('is spilled by the next publish if its tail %s', async (_, version, batches) => {
+    const store = openMemoryAws();
+    await createStream(store);
+    await leaveBatches(store, batches - 1);
+    const next = store.another({ layout: layoutOf(version) });
+    await timed(store, publish(next, keyed(['c'])));
+    expect(await journalLength(store)).toBe(100 * (batches - 1) + 1);
+    await leaveBatches(store, 1, 'd');
+
+    expect(await timed(store, kinds(next, keyed(['e']), keyed(['b0 0', 'd0 99'])))).toMatchObject({
+      value: ['stored', 'duplicate'],
+    });
+    expect(await journalLength(store)).toBe(1);
   });
-  expect(await journalLength(store)).toBe(1);
+
+  test('is spilled from 192 entries on if its tail takes single publishes', async () => {
+    const store = openMemoryAws();
+    await createStream(store);
+    await leaveBatches(store, 2);
+    for (const name of names('m', 20)) await publish(store, append([name], { timeMs: START_MS }));
+    expect(await journalLength(store)).toBe(200);
+
+    await timed(store, publish(store, keyed(['c'])));
+    expect(await journalLength(store)).toBe(1);
+  });
+});
+
+describe('M15: the spill of a batch', () => {
+  const isEntry = ({ item }) => item.k.S.startsWith('K');
+
+  /** The first batch's spill is stuck before its writes. `puts` counts the entries that the second one writes. */
+  async function openOverlapping() {
+    const store = openMemoryAws();
+    await createStream(store);
+    const stuck = Promise.withResolvers<void>();
+    const resumed = Promise.withResolvers<void>();
+    const slow = store.another({
+      table: (table) => ({
+        ...table,
+        async put(...args) {
+          if (isEntry(args[0])) stuck.resolve();
+          if (isEntry(args[0])) await resumed.promise;
+          return await table.put(...args);
+        },
+      }),
+    });
+    const first = publish(slow, keyed(names('a', 100)));
+    await stuck.promise;
+    const watched = watchRequests('put');
+    const second = publish(store.another({ table: watched.wrap }), keyed(names('b', 100)));
+    const puts = () => watched.calls.filter(([request]) => isEntry(request)).length;
+    return { store, first, second, puts, resume: resumed.resolve };
+  }
+
+  test('waits for the spill of an earlier batch, and writes only its own entries', async () => {
+    const { store, first, second, puts, resume } = await openOverlapping();
+    while (store.clock.waiting() === 0 && (await journalLength(store)) !== ENTRIES_KEPT)
+      await settle();
+    resume();
+    await first;
+    await timed(store, second);
+
+    // The first spill ends at 80, and the second at 192.
+    expect(puts()).toBe(192 - 80);
+    expect(await journalLength(store)).toBe(ENTRIES_KEPT);
+  });
+
+  test('does the work of an earlier spill that does not end', async () => {
+    const { store, second, puts } = await openOverlapping();
+    await timed(store, second);
+
+    expect(puts()).toBe(192);
+    expect(await kinds(store.another(), keyed(['a0']))).toEqual(['duplicate']);
+  });
 });
 
 describe('a throttled tail', () => {

@@ -21,7 +21,7 @@ const ROWS = {
   streamPublishes: ['Publishes |', {}, '--batch'],
   checkedPublishes: ['Publishes with an idempotency key', KEYS, '--streams'],
   namedPublishes: ['Publishes by more than 12', { publishers: '13' }, '--batch'],
-  checkedMessages: ['Messages in batches, each', { ...KEYS, batch: '100' }, 'one idempotency key'],
+  checkedMessages: ['Messages in batches of 100', { ...KEYS, batch: '100' }, 'one idempotency key'],
   streamMib: ['MiB to pack', {}, '--streams', mebibytes],
   unorderedPush: ['Push, unordered', { ...PUSH, batch: '10' }, 'batch_size'],
   keyOrderPush: ['Push in key order', { ...PUSH, ordering: 'key' }, 'batch_size'],
@@ -150,4 +150,10 @@ test.for([
   ['by many named publishers', { publishers: '13' }],
 ])('a warning says that the ceiling is for publishes %s', ([cause, flags]) => {
   expect(warningsOf({ ...flags, ...perSecond(500) })).toEqual([expect.stringContaining(cause)]);
+});
+
+test('smaller batches with a key for each message have the ceiling of single publishes', () => {
+  expect(warningsOf({ ...KEYS, ...perSecond(500), batch: '10' })).toEqual([
+    expect.stringContaining('ceiling of 300'),
+  ]);
 });

@@ -50,6 +50,18 @@ export const JOURNAL_MUTATIONS: readonly Mutation[] = [
       },
     ],
   }),
+  mutation('journal-wait-trusted', 'assumes that the spills that it waited for have ended', {
+    scenario: 'keying-batches',
+    patches: [
+      {
+        file: SPILL,
+        find: 'const isBatch = own.forItems.length > ENTRIES_PER_SPILL;',
+        replace: `const isBatch = own.forItems.length > ENTRIES_PER_SPILL;
+    if (isBatch)
+      for (const entry of entriesOf(before, { from: 0, end: from }).forItems) written.set(entry.position, entry);`,
+      },
+    ],
+  }),
   mutation('entry-over-newer', 'lets a late spill replace a newer item', {
     patches: [always(ITEMS, '#p < :position')],
   }),

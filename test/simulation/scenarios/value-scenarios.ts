@@ -11,6 +11,7 @@ import {
   someCache,
   someWindow,
   spillEntries,
+  writeBatches,
   writeKeys,
   writeKeysSlowly,
   writeValues,
@@ -79,6 +80,15 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       { work: changeWindow, clients: 1, rounds: 2 },
       { work: expireItems, clients: 1, rounds: 3 },
       ...CHURN,
+    ],
+  },
+  {
+    ...ONE_STREAM,
+    name: 'keying-batches',
+    pauseMsEnd: 20,
+    cast: [
+      { work: writeBatches, clients: 5, rounds: 8 },
+      { work: writeKeys, clients: 1, rounds: 4 },
     ],
   },
 ];

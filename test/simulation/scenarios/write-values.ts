@@ -14,6 +14,9 @@ import type { Stage } from './stage.ts';
 
 const VALUES = 'ABCDEFGH';
 const COUNT_END = 3;
+/** With small limits, a commit checks this many keys, and its spill counts as that of a batch. */
+const BATCH_KEYS = 5;
+const BATCH_KEYS_END = 40;
 const TOGETHER_END = 3;
 const REPEATS_END = 3;
 /** With small limits the tail keeps three. */
@@ -25,6 +28,7 @@ const TTL_PAUSE_MS_END = 3 * 3_600_000;
 
 export const writeValues = (stage: Stage) => write(stage, request, 'call');
 export const writeKeys = (stage: Stage) => write(stage, keyedRequest, 'call');
+export const writeBatches = (stage: Stage) => write(stage, keyedBatch, 'call');
 /** These stall between their reads and their commit. */
 export const writeValuesSlowly = (stage: Stage) => write(stage, request, 'callSlow');
 export const writeKeysSlowly = (stage: Stage) => write(stage, keyedRequest, 'callSlow');
@@ -61,6 +65,17 @@ function keyedRequest(stage: Stage): Request {
     ? { kind: 'request', key: keys[0]?.key ?? 'A' }
     : { kind: 'messages', keys };
   return { ...rest, idempotency };
+}
+
+/** At first most keys are new, so that spills overlap. Later batches repeat the keys of those spills. */
+function keyedBatch(stage: Stage): Request {
+  const first = stage.chance.below(BATCH_KEYS_END);
+  const keys = Array.from({ length: BATCH_KEYS }, (_, index) => ({
+    index,
+    key: `${first + index}`,
+  }));
+  const idempotency = { kind: 'messages', keys };
+  return { stream: stage.stream(), count: BATCH_KEYS, idempotency, timeMs: stage.nowMs() };
 }
 
 export function someWindow({ chance }: Stage): StreamSettings {
