@@ -1,12 +1,12 @@
 /** Brings back the objects of a versioned bucket that were deleted after a restore point. */
 import {
-  DeleteObjectsCommand,
   ListObjectVersionsCommand,
   type ListObjectVersionsOutput,
   type ObjectIdentifier,
 } from '@aws-sdk/client-s3';
 import type { Undelete } from '../restore/undelete-referenced.ts';
-import { DELETE_KEYS_MAX, type S3Options } from './s3-objects.ts';
+import { createDeleteObjects } from './delete-objects.ts';
+import type { S3Options } from './s3-objects.ts';
 
 /** Covers the whole seconds of S3's times, and a restore point that is not exact. */
 const MARGIN_MS = 60_000;
@@ -21,7 +21,7 @@ export function createUndelete(
   sinceMs: number,
 ): Undelete {
   const listVersions = calls.operation('s3', 'ListObjectVersions');
-  const deleteObjects = calls.operation('s3', 'DeleteObjects');
+  const deleteObjects = createDeleteObjects({ client, bucket: Bucket, calls });
 
   async function findMarkers(
     Prefix: string,
@@ -43,27 +43,10 @@ export function createUndelete(
     return markers;
   }
 
-  async function removeMarkers(Objects: ObjectIdentifier[]): Promise<void> {
-    const command = new DeleteObjectsCommand({ Bucket, Delete: { Objects, Quiet: true } });
-    await deleteObjects({
-      effect: 'repeatable',
-      async send(abortSignal) {
-        const [failed] = (await client().send(command, { abortSignal })).Errors ?? [];
-        if (failed === undefined) return;
-        // S3 reports the failure of one key with status 200. As an error, it is retried like any other.
-        throw Object.assign(new Error(`cannot undelete ${failed.Key}: ${failed.Message}`), {
-          name: failed.Code,
-          $metadata: { httpStatusCode: failed.Code === 'AccessDenied' ? 403 : 500 },
-        });
-      },
-    });
-  }
-
   return async (prefix, stems) => {
     // All are listed first, because a listing cannot continue from a marker that is gone.
     const markers = await findMarkers(prefix, stems);
-    for (let start = 0; start < markers.length; start += DELETE_KEYS_MAX)
-      await removeMarkers(markers.slice(start, start + DELETE_KEYS_MAX));
+    await deleteObjects(markers);
     return markers.length;
   };
 }

@@ -3,7 +3,7 @@
  * (PROTOCOL, invariant 3). Failures throw StoreError, and so does a request whose signal aborts.
  */
 import { type Ulid, ulidTimeMs } from '../../format/ulid.ts';
-import { type StoreError, unavailableError } from '../../ports/store-error.ts';
+import { StoreError, unavailableError } from '../../ports/store-error.ts';
 
 /** For this long after versioning is enabled on a bucket, S3 may report new objects as missing. */
 const NEW_OBJECT_MS = 15 * 60_000;
@@ -16,6 +16,16 @@ export function isNewObject(ulid: Ulid, nowMs: number): boolean {
 export function notYetReadable(name: string): StoreError {
   const message = `object ${name} was stored recently and is not readable yet`;
   return unavailableError(message);
+}
+
+/** Each key counts towards S3's limit on writes, so resending a larger throttled deletion would crowd out publishes. */
+export const RESENT_DELETIONS_MAX = 100;
+
+/** S3 had no capacity for a deletion, some of whose objects may be gone. */
+export class ThrottledDeletion extends StoreError {
+  constructor(message: string, cause?: unknown) {
+    super(message, { kind: 'unavailable', sideEffects: 'possible', cause });
+  }
 }
 
 export interface ObjectPage {
@@ -42,7 +52,10 @@ export interface Objects {
   /** `page` is the `next` of an earlier page, or a name to start after. */
   list(query: { readonly prefix: string; readonly page?: string }): Promise<ObjectPage>;
 
-  /** Ignores missing objects. Except for a request, the store first checks that its table was not replaced. */
+  /**
+   * Ignores missing objects. Except for a request, the store first checks that its table was not replaced.
+   * Throws {@link ThrottledDeletion} if S3 throttles it, and at once for more than {@link RESENT_DELETIONS_MAX} names.
+   */
   deleteMany(names: readonly string[], cause?: 'request'): Promise<void>;
 
   presignedUrl(name: string, expiresSeconds: number): Promise<string>;

@@ -1,7 +1,9 @@
 /** The requests sent to S3 and the mapping of its errors, without a service. */
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
+import { ThrottledDeletion } from '../../../lib/aws/shared/objects.ts';
 import {
+  type AwsFaults,
   type Fault,
   INTERNAL_ERROR,
   LOST_ANSWER,
@@ -200,24 +202,74 @@ test('only requests with a body carry a checksum', async () => {
 
 test('deletions are sent in batches of a thousand, and retried after a lost response', async () => {
   const { objects, faults } = createOfflineAws();
-  const deleted = xml('<DeleteResult></DeleteResult>');
-  faults.next('DeleteObjects', LOST_ANSWER, deleted, deleted);
+  faults.next('DeleteObjects', LOST_ANSWER, DELETED, DELETED);
   await objects.deleteMany(Array.from({ length: 1_001 }, (_, n) => `n${n}`));
 
   const counts = faults.requests('DeleteObjects').map(({ body }) => body.split('<Key>').length - 1);
   expect(counts).toEqual([1_000, 1_000, 1]);
 });
 
-test('an object that could not be deleted is an error that names it', async () => {
+const DELETED = xml('<DeleteResult></DeleteResult>');
+
+function failedKeys(code: string, keys: readonly string[]): Fault {
+  const errors = keys.map((key) => `<Error><Key>${key}</Key><Code>${code}</Code></Error>`);
+  return xml(`<DeleteResult>${errors.join('')}</DeleteResult>`);
+}
+
+function namesOf(count: number): string[] {
+  return Array.from({ length: count }, (_, n) => `n${n}`);
+}
+
+function keysSent(faults: AwsFaults): string[][] {
+  return faults
+    .requests('DeleteObjects')
+    .map(({ body }) => [...body.matchAll(/<Key>(.*?)</g)].map(([, key]) => key));
+}
+
+test('T27: only the keys that failed are deleted again', async () => {
   const { objects, faults } = createOfflineAws();
-  const error = '<Error><Key>b</Key><Code>InternalError</Code><Message>made up</Message></Error>';
-  faults.next('DeleteObjects', xml(`<DeleteResult>${error}</DeleteResult>`));
+  const failures = [failedKeys('InternalError', ['b', 'c']), failedKeys('InternalError', ['c'])];
+  faults.next('DeleteObjects', ...failures, DELETED);
+  await objects.deleteMany(['a', 'b', 'c']);
+
+  expect(keysSent(faults)).toEqual([['a', 'b', 'c'], ['b', 'c'], ['c']]);
+});
+
+test.each([
+  ['InternalError', 4],
+  ['AccessDenied', 1],
+])('T27: a key that keeps failing with %s is named after %i requests', async (code, sent) => {
+  const { objects, faults } = createOfflineAws();
+  faults.next('DeleteObjects', ...times(sent, failedKeys(code, ['b'])));
 
   await expect(objects.deleteMany(['a', 'b'])).rejects.toMatchObject({
-    message: 'DeleteObjects failed for 1 objects: b: InternalError',
+    message: `DeleteObjects failed for 1 objects: b: ${code}`,
     kind: 'unavailable',
     sideEffects: 'possible',
   });
+  expect(keysSent(faults)).toHaveLength(sent);
+});
+
+test.each([
+  ['as a whole', SLOW_DOWN],
+  ['key by key', failedKeys('SlowDown', namesOf(101))],
+])('T28: a deletion of over 100 keys that is throttled %s is not sent again', async (_, fault) => {
+  const { objects, faults } = createOfflineAws();
+  faults.next('DeleteObjects', fault, DELETED);
+
+  await expect(objects.deleteMany(namesOf(101))).rejects.toBeInstanceOf(ThrottledDeletion);
+  expect(keysSent(faults)).toHaveLength(1);
+});
+
+test.each([
+  ['a deletion of 100 keys', SLOW_DOWN, [100, 100]],
+  ['the rest of a large one', failedKeys('SlowDown', namesOf(2)), [1_000, 2]],
+])('T28: %s is sent again after throttling', async (_, fault, counts) => {
+  const { objects, faults } = createOfflineAws();
+  faults.next('DeleteObjects', fault, DELETED);
+  await objects.deleteMany(namesOf(counts[0]));
+
+  expect(keysSent(faults).map(({ length }) => length)).toEqual(counts);
 });
 
 test('a presigned URL needs no request', async () => {

@@ -76,7 +76,7 @@ test('FD11: a delete marker that may not be removed fails the repair', async () 
   const { bucket, undelete } = setUp([POINT_MS]);
   const denied = { Errors: [{ Key: keyOf(0), Code: 'AccessDenied' }] };
   const send = async (command) => (command.input.Delete ? denied : bucket.send(command));
-  await expect(undelete(['p/'], send)).rejects.toThrow('DeleteObjects failed: AccessDenied');
+  await expect(undelete(['p/'], send)).rejects.toThrow(`${keyOf(0)}: AccessDenied`);
 });
 
 test('FD11: a scan outlasts minutes of throttling', async () => {
