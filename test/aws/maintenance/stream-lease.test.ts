@@ -60,6 +60,52 @@ test('a second maintainer skips a leased stream, and returns later', async () =>
   expect(store.objects.calls.put).toBe(41 + 1 + 2);
 });
 
+/** The holder of the lease is interrupted at its first piece, and ends the lease when `end` is called. */
+async function openEndingRun() {
+  const store = openMemoryAws();
+  await publishSegments(store, 41, { inSegment: 20 });
+  await store.clock.advance(SOON_MS);
+  const begun = Promise.withResolvers<void>();
+  const interrupted = Promise.withResolvers<void>();
+  const stop = new AbortController();
+  const stuck = (objects: Objects): Objects => ({
+    ...objects,
+    put() {
+      begun.resolve();
+      return interrupted.promise;
+    },
+  });
+  const run = store.another({ objects: stuck }).maintenance.run(stop.signal);
+  await begun.promise;
+  const end = () => {
+    stop.abort();
+    interrupted.reject(new Error('the run has ended'));
+    return run;
+  };
+  return { store, end };
+}
+
+test('AS8: a function waits for the lease of a run that is about to end, and then packs', async () => {
+  const { store, end } = await openEndingRun();
+  const next = maintain(store.another({ memoryMb: 1_769 }));
+  await store.clock.run(5_000);
+  await end();
+  await store.clock.run(1_000);
+
+  expect(await next).toMatchObject({ failed: 0 });
+  expect(objectsOf(store, 'pieces')).toHaveLength(2);
+});
+
+test('AS8: a function leaves a stream whose lease stays taken for 8 s', async () => {
+  const { store, end } = await openEndingRun();
+  const next = maintain(store.another({ memoryMb: 1_769 }));
+  await store.clock.run(8_000);
+
+  expect(await next).toMatchObject({ failed: 0 });
+  expect(objectsOf(store, 'pieces')).toEqual([]);
+  await end();
+});
+
 test('a maintainer whose lease expired does not overwrite what others packed', async () => {
   const { store, finish } = await openPacking();
   await maintain(store);

@@ -56,3 +56,17 @@ test('L15: deliver postpones a backlog for a damaged stream, and releases the ot
   expect((await stage.setUp.log.tail('bad')).next).toBe(1_001);
   expect(stage.figures()).toMatchObject({ 'denied calls': 0 });
 });
+
+test('with jitter, each scheduled run starts late by a time of its own', async () => {
+  const stage = createStage(1, { jitterMs: 5_000 });
+  const latenesses: number[] = [];
+  for (const dueMs of [35_000, 95_000, 155_000]) {
+    await stage.run(stage.sleep(dueMs - 1 - stage.clock.elapsedMs()));
+    while (stage.account.invocations.maintain === latenesses.length)
+      await stage.run(stage.sleep(50));
+    latenesses.push(stage.clock.elapsedMs() - dueMs);
+  }
+
+  expect(new Set(latenesses).size).toBe(3);
+  expect(Math.max(...latenesses)).toBeLessThan(5_050);
+});

@@ -89,7 +89,7 @@ test.each([
 });
 
 test('a runner with a whole core is not told to get more memory', () => {
-  const [warning] = warningsOf({ ...PUSH, ...mebibytes(20), 'push-memory': '4096' });
+  const [warning] = warningsOf({ ...PUSH, ...mebibytes(10), 'push-memory': '4096' });
 
   expect(warning).toContain('ceiling of 6.9; use more partitions');
 });
