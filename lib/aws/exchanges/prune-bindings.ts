@@ -46,10 +46,11 @@ async function pruneExchange(
   });
   const dead = items.map(decodeBinding).filter(({ destination }) => destination.id === stream.id);
   for (const binding of dead) {
-    await transactTracked(context, nextRevision(name, id), [
+    const key = bindingKey(id, binding.name);
+    await transactTracked(context, nextRevision(name, id, key), [
       {
         kind: 'delete',
-        key: bindingKey(id, binding.name),
+        key,
         condition: '#i = :gone',
         values: { ':gone': hexValue(stream.id) },
       },

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { bindingPartition } from '../../../lib/aws/shared/table-key.ts';
 import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
+import { idOf, streamName } from '../../support/batches.ts';
 import {
   binding,
   exchangeIdOf,
@@ -100,26 +101,65 @@ test('X7 T13: a deleted destination stream is looked up and pruned once', async 
   expect(bindings.items).toEqual([]);
 });
 
-test('X7: a large exchange reads only its new bindings, and everything after an unbind', async () => {
+/** An exchange of 300 bindings, and another process that has cached it. */
+async function openLarge() {
   const store = await openStream();
   const entry = entryOf('e0', 1);
   await store.exchanges.create(entry);
-  for (let at = 0; at < 300; at++)
-    await store.exchanges.bind(entry, binding(TO_STREAM, `key.${at}`));
+  const bind = (key: string, to = TO_STREAM) => store.exchanges.bind(entry, binding(to, key));
+  const unbind = (key: string) => store.exchanges.unbind(entry, binding(TO_STREAM, key).name);
+  for (let at = 0; at < 300; at++) await bind(`key.${at}`);
   const other = store.another();
-  const matches = async () => {
-    const found = [];
-    (await route(other)).start.match(
-      { keys: ['key.7', 'a', 'b'] },
-      { found: (one) => found.push(one) },
-    );
-    return found.length;
-  };
-  expect(await matches()).toBe(1);
+  await route(other);
+  /** The keys that reach a destination, and the bindings that the other process read for that. */
+  async function routeKeys(...keys: string[]) {
+    const { readUnits } = await other.costOf(() => route(other));
+    const { start } = await route(other);
+    const isBound = (key: string) => {
+      const found = [];
+      start.match({ keys: [key] }, { found: (one) => found.push(one) });
+      return found.length > 0;
+    };
+    return { bound: keys.filter(isBound), units: readUnits - routeByExchange.readUnits };
+  }
+  return { store, bind, unbind, routeKeys };
+}
 
-  for (const key of ['a', 'b']) await store.exchanges.bind(entry, binding(TO_STREAM, key));
-  expect(await other.costOf(() => route(other))).toMatchObject({ readUnits: 3 });
-  expect(await matches()).toBe(3);
-  await store.exchanges.unbind(entry, binding(TO_STREAM, 'a').name);
-  expect(await matches()).toBe(2);
+test('X13: a large exchange reads only the bindings that were added or removed', async () => {
+  const { bind, unbind, routeKeys } = await openLarge();
+  for (const key of ['a', 'b']) await bind(key);
+  expect(await routeKeys('key.7', 'a', 'b')).toEqual({ bound: ['key.7', 'a', 'b'], units: 2 });
+
+  for (const key of ['a', 'key.7']) await unbind(key);
+  expect(await routeKeys('key.7', 'key.8', 'a', 'b')).toEqual({ bound: ['key.8', 'b'], units: 2 });
+
+  await bind('c');
+  await unbind('c');
+  await unbind('b');
+  await bind('b');
+  expect(await routeKeys('b', 'c')).toEqual({ bound: ['b'], units: 2 });
+});
+
+test('X13: it reads only the binding that a publish pruned', async () => {
+  const { store, bind, routeKeys } = await openLarge();
+  const gone = { name: streamName('gone'), id: idOf(99) };
+  await store.catalog.create({ name: gone.name, streamId: gone.id, settings: {}, createdMs: 1 });
+  await bind('a', toStream(gone.name, gone.id));
+  await routeKeys();
+  await store.catalog.remove(gone.name, gone.id);
+  await (await route(store)).pruneBindings([gone]);
+
+  expect(await routeKeys('a', 'key.7')).toEqual({ bound: ['key.7'], units: 1 });
+});
+
+test('X13: it also follows more than eight changes, and one with a long name', async () => {
+  const { bind, unbind, routeKeys } = await openLarge();
+  for (let at = 0; at < 9; at++) await unbind(`key.${at}`);
+  expect(await routeKeys('key.0', 'key.8', 'key.9')).toMatchObject({ bound: ['key.9'] });
+
+  const long = 'x'.repeat(80);
+  await bind(long);
+  expect(await routeKeys(long)).toMatchObject({ bound: [long] });
+  await unbind(long);
+  expect(await routeKeys(long)).toMatchObject({ bound: [] });
 });

@@ -28,7 +28,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: KNOWN,
-        find: 'const loaded = (cached && (await this.#extend(cached, stored, item))) ?? (await this.#load(stored));',
+        find: 'const loaded = (cached && (await this.#update(cached, stored, item))) ?? (await this.#load(stored));',
         replace: `const early = await this.#load(stored);
     const again = await this.#context.table.get(exchangeKey(name));
     const loaded = again ? { ...early, revision: decodeExchange(again).revision } : early;`,
@@ -75,11 +75,25 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: EXCHANGES,
-        find: 'nextRevision(source, id)',
+        find: 'nextRevision(source, id, key)',
         replace:
-          "{ ...nextRevision(source, id), update: 'SET #o = :one, #la = :added, #lb = :none' }",
+          "{ ...nextRevision(source, id, key), update: 'SET #o = :one, #la = :changed, #lb = :none' }",
       },
     ],
+  },
+  {
+    name: 'unbound-still-cached',
+    what: 'keeps a cached binding whose key is listed as changed',
+    scenario: 'routing',
+    seedsMax: 300,
+    patches: [{ file: KNOWN, find: '!keys.includes(key)', replace: '!found.has(key)' }],
+  },
+  {
+    name: 'unbound-as-addition',
+    what: 'only extends a cached exchange although it has a binding that changed',
+    scenario: 'routing',
+    seedsMax: 300,
+    patches: [{ file: KNOWN, find: 'isAdditive && extendExchange(', replace: 'extendExchange(' }],
   },
   {
     name: 'bound-to-what-is-gone',
