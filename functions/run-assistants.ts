@@ -1,4 +1,5 @@
 /** Limits and counts the calls of `assist` that one run of `maintain` or `deliver` makes (SPEC AS3, AS4). */
+import { assistantsWithin } from '../lib/aws/segments/assistant-capacity.ts';
 import { INVOCATIONS_DEFAULT } from '../lib/core/push/invocations.ts';
 import type { Assistants, AssistJob, AssistReport } from '../lib/ports/assistants.ts';
 import type { FunctionDependencies } from './components.ts';
@@ -6,8 +7,6 @@ import type { FunctionSettings } from './settings.ts';
 
 /** With the six loops of `deliver`, that makes 64. */
 const ASSISTANTS_MAX = 58;
-/** More assistants would only compete for the capacity of a provisioned table. */
-const WRITE_UNITS_PER_ASSISTANT = 500;
 /** A new instance would achieve little in less time. */
 const JOB_MS_MIN = 5_000;
 /** The wait for a report after the deadline. It is within the time that a run reserves before its timeout. */
@@ -86,6 +85,5 @@ function limitOf({
   pushInvocations = INVOCATIONS_DEFAULT,
   tableWriteUnits = Number.POSITIVE_INFINITY,
 }: FunctionSettings): number {
-  const byTable = Math.floor(tableWriteUnits / WRITE_UNITS_PER_ASSISTANT);
-  return Math.min(ASSISTANTS_MAX, pushInvocations - 1, byTable);
+  return Math.min(ASSISTANTS_MAX, pushInvocations - 1, assistantsWithin(tableWriteUnits));
 }

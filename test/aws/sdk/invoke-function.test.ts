@@ -124,11 +124,24 @@ describe('a call of assist', () => {
     return await invoke(EVENT, timeoutMs);
   }
 
-  const answering = (status, body) =>
-    createServer((_, response) => response.writeHead(status).end(JSON.stringify(body)));
+  const answering = (status, body, headers = {}) =>
+    createServer((_, response) => response.writeHead(status, headers).end(JSON.stringify(body)));
 
   test('AS4: returns no report if Lambda throttles it', async () => {
     expect(await call(answering(429, { message: 'Rate Exceeded.' }))).toBeUndefined();
+  });
+
+  test.for([
+    [409, 'ResourceConflictException'],
+    [502, 'ResourceNotReadyException'],
+    [502, 'ResourceNotReadyException:http://internal.example/'],
+  ])('AS4: returns no report for status %i with %s', async ([status, type]) => {
+    expect(await call(answering(status, {}, { 'x-amzn-errortype': type }))).toBeUndefined();
+  });
+
+  test('AS4: fails with another error of status 502', async () => {
+    const headers = { 'x-amzn-errortype': 'KMSDisabledException' };
+    await expect(call(answering(502, {}, headers))).rejects.toThrow('status 502');
   });
 
   test.for([

@@ -157,3 +157,16 @@ test('smaller batches with a key for each message have the ceiling of single pub
     expect.stringContaining('ceiling of 300'),
   ]);
 });
+
+test('AS3: a provisioned table warns if it allows too few assistants to pack the load', () => {
+  const flags = { size: '4096', batch: '256', streams: '16', retention: '7D' };
+  const provisioned = (mib: number, more = {}) =>
+    warningsOf({ ...flags, ...perSecond(256 * mib), provisioned: true, ...more });
+
+  expect(provisioned(CEILINGS.streamMib)).toEqual([]);
+  expect(provisioned(2.5 * CEILINGS.streamMib)).toEqual([
+    expect.stringContaining('so set at least 1,000, or leave the table on demand'),
+  ]);
+  expect(provisioned(2.5 * CEILINGS.streamMib, { provisioned: false })).toEqual([]);
+  expect(provisioned(2.5 * CEILINGS.streamMib, { batch: '8' })).toEqual([]);
+});
