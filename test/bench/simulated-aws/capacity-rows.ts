@@ -1,5 +1,6 @@
 /** Loads at and beyond the ceilings of docs/capacity.md, their remedies, and a whole stage. Each row has one seed. */
 import { CEILINGS } from '../../../lib/programs/cost/ceilings.ts';
+import { BENCH_SIZE } from './bench-size.ts';
 import { type LiveLoad, measureLive } from './live-load.ts';
 import { measureSteady } from './steady-load.ts';
 import { faultsOf } from './steady-verdict.ts';
@@ -30,7 +31,7 @@ const LOADS: Record<string, Partial<LiveLoad>> = {
     ...inBatches(CEILINGS.checkedMessages),
     hasIdempotencyKeys: true,
     idempotencyKeys: 100,
-    seconds: 60,
+    seconds: 180 * BENCH_SIZE,
   },
   'stream order in calls of 10': {
     rate: CEILINGS.streamOrderPush,

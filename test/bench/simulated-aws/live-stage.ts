@@ -50,7 +50,8 @@ export function createLiveStage(seed: number, options = {}) {
       stage.totals.read * AWS_PRICES.readUnit
     );
   }
-  return { ...stage, dollars, client: () => connectClient(stage, invoke, { onWarning() {} }) };
+  const client = (settings = {}) => connectClient(stage, invoke, { onWarning() {}, ...settings });
+  return { ...stage, dollars, client };
 }
 
 /** What `varve cost` with these flags charges for the items that a stage's `dollars` counts. */

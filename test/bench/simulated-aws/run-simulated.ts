@@ -12,6 +12,7 @@ import { measureBare } from './bare-rows.ts';
 import { CAPACITY_ROWS } from './capacity-rows.ts';
 import { DEDUPLICATED_ROWS } from './deduplicated-rows.ts';
 import { DELAY_ROWS } from './delay-rows.ts';
+import { DELETION_ROWS } from './deletion-rows.ts';
 import { EVENT_ROWS } from './event-rows.ts';
 import { EXPIRY_ROWS } from './expiry-rows.ts';
 import { FAILURE_ROWS } from './failure-rows.ts';
@@ -24,6 +25,7 @@ import { LIVE_ROWS } from './live-rows.ts';
 import { MEMORY_ROWS } from './memory-rows.ts';
 import { MQTT_ROWS } from './mqtt-rows.ts';
 import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
+import { NEIGHBOUR_ROWS } from './neighbour-rows.ts';
 import { OVERLOAD_ROWS } from './overload-rows.ts';
 import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publish-rows.ts';
 import { PUSH_ROWS } from './push-rows.ts';
@@ -38,6 +40,7 @@ import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
 import { SINGLE_ROWS } from './single-rows.ts';
 import { STREAM_CLIENT_ROWS } from './stream-client-rows.ts';
 import { TODAY_ROWS } from './today-rows.ts';
+import { UNBIND_ROWS } from './unbind-rows.ts';
 
 export const CONTENDER = 'simulated AWS';
 export const SIMULATED_SEED = 20_261_130;
@@ -134,10 +137,12 @@ function* steps(options: RowOptions): Generator<Step> {
       ...FAIR_ROWS,
       ...DEDUPLICATED_ROWS,
       ...DELAY_ROWS,
+      ...DELETION_ROWS,
       ...GENERATION_ROWS,
       ...KEY_INDEX_ROWS,
       ...LIVE_ROWS,
       ...MEMORY_ROWS,
+      ...NEIGHBOUR_ROWS,
       ...OVERLOAD_ROWS,
       ...REBUILD_ROWS,
       ...REPAIR_ROWS,
@@ -145,6 +150,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...REPLAY_CPU_ROWS,
       ...SCALE_ROWS,
       ...TODAY_ROWS,
+      ...UNBIND_ROWS,
     }),
   };
   // Their latencies cannot be scaled.

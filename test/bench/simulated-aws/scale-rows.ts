@@ -8,6 +8,7 @@ import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { batchOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { sendAtRandom } from './arrivals.ts';
+import { BENCH_SIZE } from './bench-size.ts';
 import { BusyStream } from './busy-stream.ts';
 import { numberedDelays } from './numbered-delays.ts';
 import { createScaledStage } from './scaled-stage.ts';
@@ -20,6 +21,7 @@ const HOUR = 60 * MINUTE;
 const SAMPLE_MS = 13 * SECOND;
 const SINGLES = { weight: 64 };
 const MEBIBYTES = { bytes: 1024 * 1024 };
+const ONE_LARGE_STREAM = { ...MEBIBYTES, rate: 22, minutes: 20 * BENCH_SIZE };
 const HIGHER_IS_BETTER = new Set(['merged/s', 'deleted chunks', 'schedules/s']);
 
 const ROWS = {
@@ -54,6 +56,14 @@ const ROWS = {
   '500 MiB a second over 32 streams': [
     measurePacking,
     { ...MEBIBYTES, rate: 500, streams: 32, minutes: 8 },
+  ],
+  'one stream beyond its ceiling of MiB, with punctual runs': [
+    measurePacking,
+    { ...ONE_LARGE_STREAM, jitterMs: 0 },
+  ],
+  'one stream beyond its ceiling of MiB, with runs up to 5 s late': [
+    measurePacking,
+    { ...ONE_LARGE_STREAM, jitterMs: 5 * SECOND },
   ],
   'a stream with 7 million unpacked publishes': [
     measureRecovery,
