@@ -17,7 +17,7 @@ export interface AssistReport {
   readonly overdueMs: number;
 }
 
-/** Waits for the report. Returns undefined if Lambda throttles the call, and throws after any other failure. */
+/** Waits for the report. Returns undefined if Lambda throttles the call or the function is not ready, and throws after any other failure. */
 export type InvokeAssist = (
   event: AssistEvent,
   timeoutMs: number,

@@ -18,7 +18,7 @@ import { delayedObjectName } from '../../format/object-key.ts';
 import type { Ulid } from '../../format/ulid.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { isNewObject, notYetReadable } from '../shared/objects.ts';
+import { deleteInParts, isNewObject, notYetReadable } from '../shared/objects.ts';
 import { allEnded, Slots } from '../shared/slots.ts';
 import type { ItemKey, TransactionStep } from '../shared/table.ts';
 import { timerKey, timerShard } from '../shared/table-key.ts';
@@ -126,7 +126,7 @@ export async function removeBodies(
     const checks = [...needed.values()].map((one) => slots.run(() => isUnneeded(context, one)));
     const unneeded = await allEnded(checks);
     const names = [...needed.keys()].filter((_, at) => unneeded[at]);
-    if (names.length > 0) await context.objects.deleteMany(names, cause);
+    await deleteInParts(context.objects, names, cause);
   } catch (error) {
     // The object is still deleted with its target.
     context.telemetry.error('removing_held_failed', { error });

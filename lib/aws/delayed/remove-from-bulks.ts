@@ -7,6 +7,7 @@ import { countOf, NO_OFFSETS, type OffsetRuns, without } from '../../core/groups
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { jittered } from '../shared/jitter.ts';
+import { deleteInParts } from '../shared/objects.ts';
 import type { UpdateRequest } from '../shared/table.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
 import type { BulkIndex } from './bulk-index.ts';
@@ -105,7 +106,7 @@ async function discard(
 ): Promise<void> {
   if (bulks.length === 0) return;
   for (const { key } of bulks) bulkIndexes.delete(key);
-  await objects
-    .deleteMany(bulks.map(bulkObjectName))
-    .catch((error: unknown) => telemetry.error('removing_held_failed', { error }));
+  await deleteInParts(objects, bulks.map(bulkObjectName)).catch((error: unknown) =>
+    telemetry.error('removing_held_failed', { error }),
+  );
 }

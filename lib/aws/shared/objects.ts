@@ -61,6 +61,16 @@ export interface Objects {
   presignedUrl(name: string, expiresSeconds: number): Promise<string>;
 }
 
+/** For deletions that no later run repeats: each part is small enough to be sent again after throttling. */
+export async function deleteInParts(
+  objects: Objects,
+  names: readonly string[],
+  cause?: 'request',
+): Promise<void> {
+  for (let at = 0; at < names.length; at += RESENT_DELETIONS_MAX)
+    await objects.deleteMany(names.slice(at, at + RESENT_DELETIONS_MAX), cause);
+}
+
 export async function* objectNames(objects: Objects, prefix: string): AsyncGenerator<string> {
   let page: string | undefined;
   do {

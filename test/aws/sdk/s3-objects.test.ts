@@ -1,7 +1,7 @@
 /** The requests sent to S3 and the mapping of its errors, without a service. */
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { ThrottledDeletion } from '../../../lib/aws/shared/objects.ts';
+import { deleteInParts, ThrottledDeletion } from '../../../lib/aws/shared/objects.ts';
 import {
   type AwsFaults,
   type Fault,
@@ -270,6 +270,14 @@ test.each([
   await objects.deleteMany(namesOf(counts[0]));
 
   expect(keysSent(faults).map(({ length }) => length)).toEqual(counts);
+});
+
+test('T28: a large deletion that no run repeats outlasts throttling in parts', async () => {
+  const { objects, faults } = createOfflineAws();
+  faults.next('DeleteObjects', SLOW_DOWN, DELETED, DELETED);
+  await deleteInParts(objects, namesOf(101));
+
+  expect(keysSent(faults).map(({ length }) => length)).toEqual([100, 100, 1]);
 });
 
 test('a presigned URL needs no request', async () => {
