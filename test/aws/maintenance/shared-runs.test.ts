@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { findDue, putDue } from '../../../lib/aws/maintenance/due-work.ts';
 import { idOf } from '../../../lib/aws/maintenance/list-tasks.ts';
+import { encodeTombstone } from '../../../lib/aws/maintenance/sweep-streams.ts';
 import { UPTIME_KEY } from '../../../lib/aws/maintenance/uptime-item.ts';
 import { tombstoneKey } from '../../../lib/aws/shared/table-key.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
@@ -16,6 +17,10 @@ const streamIdOf = (number) => number.toString(16).padStart(32, '0');
 const dueIn = (store) => findDue(store.table, store.clock.nowMs());
 
 function addTask(store, [kind, stream], dueMs = store.clock.nowMs()) {
+  if (kind === 'tombstone') {
+    const item = encodeTombstone(streamIdOf(stream), { deletedMs: dueMs, dueMs });
+    return store.table.put({ item }, 'repair');
+  }
   return putDue(
     { ...store, random: createSystemRandom() },
     { kind, streamId: streamIdOf(stream), dueMs },
@@ -23,7 +28,7 @@ function addTask(store, [kind, stream], dueMs = store.clock.nowMs()) {
 }
 
 /** Each task's stream is missing. Finding that out takes `slowMs` of the stream's number. */
-async function startRun(tasks, { slowMs = () => 6_000, report, signal = NEVER } = {}) {
+async function startRun(tasks, { slowMs = () => 6_000, report, signal = NEVER, free = 2 } = {}) {
   const store = openMemoryAws({
     table: (table) => ({
       ...table,
@@ -37,7 +42,7 @@ async function startRun(tasks, { slowMs = () => 6_000, report, signal = NEVER } 
   for (const [kind, stream, dueMs] of tasks) await addTask(store, [kind, stream], dueMs);
   const jobs = [];
   const assistants = {
-    free: () => 2 - jobs.length,
+    free: () => free - jobs.length,
     async run({ sequences }) {
       jobs.push(sequences.flat().map((id) => id.at(-33) + id.at(-1)));
       return await report?.();
@@ -65,6 +70,20 @@ test('AS1: a run deals each lane in turn, keeps one share and all long reads, an
   ]);
   expect(await running).toMatchObject({ done: 28, failed: 2, overdueMs: HOUR_MS });
   expect(await dueIn(store)).toHaveLength(4);
+});
+
+test('AS9: at most three assistants sweep at once, however often a run deals', async () => {
+  const sweeps = range(1, 200).map((stream) => ['tombstone', stream]);
+  const flushes = range(200, 208).map((stream) => ['express', stream]);
+  const deadline = new AbortController();
+  const report = () => new Promise(() => {});
+  const options = { report, signal: deadline.signal, free: 20 };
+  const { jobs, pass } = await startRun([...sweeps, ...flushes], options);
+  await pass(20);
+  deadline.abort();
+
+  expect(jobs.filter((job) => job.length > flushes.length)).toHaveLength(3);
+  expect(jobs.length).toBeGreaterThan(3);
 });
 
 test('AS5: a run that has finished most of its sequences does the rest alone', async () => {
