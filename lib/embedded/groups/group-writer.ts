@@ -235,9 +235,14 @@ export class GroupWriter {
     const { no, entry, state } = found;
     if (state.epoch !== epoch || state.lanes !== undefined) return 'conflict';
     if (this.#streams.byId(entry.streamId)?.state.first !== first) return 'moved';
-    const rows = planCut(this.#rows.reaching(no, state.totals.inLines > 0 ? 0 : target), target);
-    for (const one of rows) this.#rows.change(no, one);
-    this.#saveState(found, stateAfterSeek(state, target, totalsAfter(state.totals, rows)));
+    let { totals } = state;
+    // One at a time, because holding all decoded rows of a large group makes the seek several times as slow.
+    for (const row of this.#rows.reaching(no, totals.inLines > 0 ? 0 : target)) {
+      const changes = planCut([row], target);
+      for (const one of changes) this.#rows.change(no, one);
+      totals = totalsAfter(totals, changes);
+    }
+    this.#saveState(found, stateAfterSeek(state, target, totals));
     return 'done';
   }
 
@@ -277,9 +282,9 @@ class DeliveryRows {
     else if (before !== undefined) this.#delete.run(no, classOf(before), rowOffset(before));
   }
 
-  /** Returns the rows that contain an offset at or above `target`. */
-  reaching(no: number, target: number): readonly DeliveryRow[] {
-    return this.#reaching.all(no, target).map((row) => decodeRow(textOf(row, 'content')));
+  /** Decodes the rows that contain an offset at or above `target`. */
+  *reaching(no: number, target: number): Generator<DeliveryRow> {
+    for (const row of this.#reaching.all(no, target)) yield decodeRow(textOf(row, 'content'));
   }
 
   #write(no: number, row: DeliveryRow): void {
