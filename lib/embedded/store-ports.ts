@@ -25,6 +25,7 @@ import { createGroups } from './groups/groups.ts';
 import type { FolderUptime } from './maintenance/folder-uptime.ts';
 import type { IdempotencyKeyTable } from './publish/idempotency-key-table.ts';
 import { createPush, type PushDependencies } from './push/embedded-push.ts';
+import { scanInParts } from './read/scan-parts.ts';
 import type { ScheduleTable } from './schedules/schedule-table.ts';
 import { Guard } from './shared/guard.ts';
 import { SaveQueue } from './shared/save-queue.ts';
@@ -176,7 +177,8 @@ function logOf(dependencies: StorePortsDependencies, guard: Guard, sync: SharedS
       guard.change(() => writer.call('setFencingToken', streamId, token)),
     tail: (stream) => guard.read(() => reader.tail(stream)),
     readChunks: (range) => guard.read(() => reader.read(range)),
-    scanChunks: (range, filter) => guard.read(() => reader.scan(range, filter)),
+    scanChunks: (range, filter) =>
+      scanInParts(range, (rest) => guard.read(() => reader.scan(rest, filter))),
     readBlocks: (range) => guard.read(() => reader.chunks.blocks(range)),
     // Reading is as fast as measuring in this store.
     measure: async () => undefined,

@@ -1,20 +1,27 @@
-/** Collects the chunks of one read until it reaches the end of its range, its byte limit or its skip limit. */
+/** Collects the chunks of one read until it reaches the end of its range, or its limit of bytes, skips or chunks. */
 import type { ChunkRange, StoredChunk } from './log-store.ts';
+
+interface PageLimits {
+  /** Bounds the index reads of a scan that finds no match. */
+  readonly skipsMax: number;
+  readonly chunksMax?: number;
+}
 
 export class ChunkPage<Filter = unknown> {
   readonly range: ChunkRange;
   readonly chunks: StoredChunk[] = [];
   readonly filter: Filter | undefined;
   readonly #skipsMax: number;
+  readonly #chunksMax: number;
   #bytes = 0;
   #next: number;
   #skips = 0;
 
-  /** `skipsMax` bounds the index reads of a scan that finds no match. */
-  constructor(range: ChunkRange, skipsMax: number, filter?: Filter) {
+  constructor(range: ChunkRange, { skipsMax, chunksMax = Infinity }: PageLimits, filter?: Filter) {
     this.range = range;
     this.filter = filter;
     this.#skipsMax = skipsMax;
+    this.#chunksMax = chunksMax;
     this.#next = range.from;
   }
 
@@ -30,6 +37,7 @@ export class ChunkPage<Filter = unknown> {
   isFull(): boolean {
     const { end, bytesMax } = this.range;
     if (this.#next >= end || this.#skips >= this.#skipsMax) return true;
+    if (this.chunks.length >= this.#chunksMax) return true;
     return this.chunks.length > 0 && this.#bytes >= bytesMax;
   }
 

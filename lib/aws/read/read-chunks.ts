@@ -95,7 +95,7 @@ async function readPage(
       ...skipped,
       label: `stream ${streamId} has skipped damage`,
     });
-  if (failure === undefined) return new ChunkPage(range, SKIPS_MAX, filter);
+  if (failure === undefined) return new ChunkPage(range, { skipsMax: SKIPS_MAX }, filter);
   if (skipped) return await readPage(context, { ...range, end: offset(skipped.first) }, filter);
   context.metrics.auditErrors.add(1);
   throw damagedMessagesError(failure.message, failure);
@@ -111,7 +111,7 @@ async function readStored(
   filter: BlockFilter | undefined,
 ): Promise<ChunkPage<BlockFilter> | undefined> {
   for (let attempt = 1; ; attempt++) {
-    const page = new ChunkPage(range, SKIPS_MAX, filter);
+    const page = new ChunkPage(range, { skipsMax: SKIPS_MAX }, filter);
     const tail = await tailFor(context, range, attempt);
     if (tail === undefined || range.from < tail.first) return page;
 

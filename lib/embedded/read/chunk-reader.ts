@@ -24,6 +24,7 @@ import type { SegmentFiles } from '../segments/segment-files.ts';
 import { SkippedTable } from '../segments/skipped-table.ts';
 import { isDamage } from '../sqlite/sqlite-error.ts';
 import { RunReader } from './run-reader.ts';
+import { PART_CHUNKS_MAX } from './scan-parts.ts';
 
 /** About 1 GiB of blocks. Reading their indexes blocks the event loop for a few milliseconds. */
 const SKIPS_MAX = 1_024;
@@ -80,7 +81,9 @@ export class ChunkReader {
     const cached = this.#ranges.get(key);
     if (cached !== undefined) return cached;
 
-    const { chunks } = this.retryMissing(from, () => this.#load(new ChunkPage(range, SKIPS_MAX)));
+    const { chunks } = this.retryMissing(from, () =>
+      this.#load(new ChunkPage(range, { skipsMax: SKIPS_MAX })),
+    );
     const size = chunks.reduce((sum, { records }) => sum + records.buffer.byteLength, 0);
     if (chunks.length > 0 && size <= RANGE_BYTES_MAX) this.#ranges.set(key, chunks);
     return chunks;
@@ -90,7 +93,9 @@ export class ChunkReader {
   scan(range: ChunkRange, filter: MessageFilter): ScannedChunks {
     const blockFilter = createBlockFilter(filter);
     const page = this.retryMissing(range.from, () =>
-      this.#load(new ChunkPage(range, SKIPS_MAX, blockFilter)),
+      this.#load(
+        new ChunkPage(range, { skipsMax: SKIPS_MAX, chunksMax: PART_CHUNKS_MAX }, blockFilter),
+      ),
     );
     return { chunks: page.chunks, end: offset(Math.min(page.next, range.end)) };
   }

@@ -44,7 +44,7 @@ export class LatestCommit {
     if (this.#commit?.state.streamId !== range.streamId) return undefined;
     const { state, chunks } = this.#commit;
     if (range.from < Math.max(state.first, chunks[0]?.base ?? state.next)) return undefined;
-    const page = new ChunkPage(range, 1);
+    const page = new ChunkPage(range, { skipsMax: 1 });
     for (const { base, timeMs, content } of chunks) {
       const { count, records, bytes, jsonChecked } = content;
       page.add({ count, records, bytes, jsonChecked, base: offset(base), timeMs });
