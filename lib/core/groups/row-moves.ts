@@ -7,6 +7,7 @@ import {
   type DeliveryRow,
   FRESH,
   isLineRow,
+  rowOffset,
   type RowState,
   runsOfRows,
   withRuns,
@@ -75,7 +76,9 @@ export function planCut(rows: readonly DeliveryRow[], target: number): readonly 
   return rowChanges(
     rows,
     rows.flatMap((row) =>
-      isLineRow(row) ? [] : (withRuns(row, belowOffset(row.runs, target)) ?? []),
+      isLineRow(row) || rowOffset(row) >= target
+        ? []
+        : (withRuns(row, belowOffset(row.runs, target)) ?? []),
     ),
   );
 }
