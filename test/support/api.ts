@@ -90,7 +90,11 @@ export interface ApiOptions {
   /** For the AWS store. By default every layout is writable. */
   readonly layout?: Layout;
   /** For the AWS store: a table and a bucket that other instances share. */
-  readonly aws?: { readonly table: Table; readonly objects: Objects };
+  readonly aws?: {
+    readonly table?: Table;
+    readonly objects?: Objects;
+    wakeDeliverer?(): Promise<boolean>;
+  };
   readonly startMs?: number;
   /** Defaults to VARVE_TEST_STORE, or else to the embedded store. */
   readonly store?: StoreKind;

@@ -24,7 +24,9 @@ const INVOKE = `const [, file, event] = process.argv;
   const context = { awsRequestId: 'test', getRemainingTimeInMillis: () => 900_000 };
   require(file).handler(JSON.parse(event), context).then(() => process.exit());`;
 
-const errorOf = (offset: number) => (offset % 10 === 3 ? `no station for event ${offset}` : '');
+/** The failures come in pairs, so that one call has two different errors. */
+const errorOf = (offset: number) =>
+  [3, 4].includes(offset % 20) ? `no station for event ${offset}` : '';
 
 async function startServer({ bucket, table }, entry?: string) {
   const flags = ['--store', 'aws', '--bucket', bucket, '--table', table];
@@ -84,7 +86,7 @@ test('PU25 DL6: the built push is killed, and each event is handled or dead-lett
       itemIdentifier: id,
       reason: errorOf(offset),
       // Half of them get a retry first.
-      terminal: offset % 20 === 3 || attempt > 1,
+      terminal: offset % 40 < 20 || attempt > 1,
     }));
     sendJson(response, { batchItemFailures });
   });
@@ -110,8 +112,8 @@ test('PU25 DL6: the built push is killed, and each event is handled or dead-lett
   await vi.waitUntil(
     async () => {
       await once(invoke(), 'exit');
-      const { ready, unacknowledged } = await queue.describe();
-      return ready + unacknowledged === 0 && (await countDead()) >= EVENTS / 10;
+      // A description of the source would forward its dead letters itself.
+      return handled.size + (await countDead()) >= EVENTS;
     },
     { ...PATIENCE, interval: 5_000 },
   );

@@ -1,6 +1,9 @@
 /** What a runner on the AWS store writes for failed messages. */
 import { expect, test, vi } from 'vitest';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { createComponents } from '../../../lib/services/create-components.ts';
+import { changeQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { DONE, failing, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 import { deadTo, newQueue } from '../../support/queues/queue-steps.ts';
 
@@ -102,4 +105,33 @@ test('PU25: a dead letter is forwarded at once although the response of its writ
   await push.pass(2_000, 250);
 
   expect(await dead.texts()).toEqual(['bad']);
+});
+
+test('PU25 S8: a nack uses settings that changed during its call', async () => {
+  const { push, dead, start } = await setUp();
+  const { components } = push.api;
+  const other = createComponents({ ...components, store: components, defer: queueMicrotask });
+  push.handler = async (call) => {
+    await changeQueue(other, 'q', {
+      principal: ANYONE,
+      change: (declared) => ({ ...declared, delivery_limit: 0 }),
+    });
+    return failing(call, ['bad']);
+  };
+  await push.publish(QUEUE, 'bad', 'good');
+  await start();
+  await push.pass(500);
+
+  expect(await dead.texts()).toEqual(['bad']);
+});
+
+test('PU25 Q6: a message that expired during its call is dead-lettered after the nack', async () => {
+  const { push, start } = await setUp();
+  push.handler = (call) => push.after(2_000, failing(call, ['late']));
+  await push.request(`PATCH ${QUEUE}`, { message_ttl: 1_000, backoff: { base: '1h' } });
+  await push.publish(QUEUE, 'late', 'good');
+  await start();
+  await push.pass(2_100);
+
+  expect(await push.api.components.log.tail('dead')).toMatchObject({ next: 1 });
 });

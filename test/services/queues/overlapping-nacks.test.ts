@@ -6,8 +6,8 @@ import { QUEUE_REJECTIONS, settleInQueue } from '../../../lib/services/queues/co
 import { createApi } from '../../support/api.ts';
 import { deadTo, newQueue } from '../../support/queues/queue-steps.ts';
 
-async function setUp(store = 'aws') {
-  const api = createApi({ store });
+async function setUp(store = 'aws', aws = undefined) {
+  const api = createApi({ store, aws });
   onTestFinished(() => api.close());
   const { components, clock } = api;
   const dead = await newQueue(api, 'dead');
@@ -98,6 +98,23 @@ test('DL13 DL8: what a busy forwarder has not sent after half a second is due at
 
   await api.expire();
   expect(await dead.texts()).toEqual(['a', 'b']);
+});
+
+test('DL13: a nack that leaves its dead letter to a check that is already due wakes the deliverer', async () => {
+  const wakeDeliverer = vi.fn(async () => true);
+  const { clock, queue, nack } = await setUp('aws', { wakeDeliverer });
+  // Its plan schedules a check in 5 s.
+  await queue.nack(false);
+  await clock.advance(6_000);
+  const first = await nack({ pauses: true });
+  const second = await nack();
+  first.resume();
+  expect(wakeDeliverer).not.toHaveBeenCalled();
+
+  await clock.run(500);
+
+  expect(second).toMatchObject({ hasReturned: true, appends: 0 });
+  expect(wakeDeliverer).toHaveBeenCalledOnce();
 });
 
 test('DL13: a nack that requeues neither waits for the forwarder nor races with it', async () => {
