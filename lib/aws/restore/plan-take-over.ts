@@ -90,13 +90,13 @@ export async function planTakeOver(
   // A clone has a bucket of its own, and its originals still serve from theirs.
   const sharing = known.filter((one) => mayUse(one, bucket)).map((one) => one.name);
   const originals = [...new Set([...sharing, ...request.replaces])].filter((one) => one !== name);
-  const ownBucket = recordedBucket(standing, name);
+  const ownBucket = recordedBucket(standing);
   const plan = { self, originals, isReturn, ownBucket };
   if (standing.storedName === undefined && originals.length === 0)
     return { ...plan, decision: UNKNOWN_ORIGINAL, pending: undefined };
-  const original = sharing[0] ?? known[0]?.name;
+  const nearest = [sharing[0], known[0]?.name].filter((one) => one !== undefined);
   // The record of a returning table shows that this is its bucket.
-  const wrongBucket = isReturn ? undefined : judgeBucket(context, { ownBucket, original }, request);
+  const wrongBucket = isReturn ? undefined : judgeBucket(context, { ownBucket, nearest }, request);
   const decision =
     wrongBucket ??
     (await judgeWithoutOriginals(context, { ...plan, known }, request)) ??
@@ -132,17 +132,19 @@ async function refuseIfMarked(
   );
 }
 
+/** `nearest` has the nearest original in this bucket, and the nearest of all. */
 function judgeBucket(
   { name, bucket }: TakeOverContext,
-  { ownBucket, original }: Readonly<Record<'ownBucket' | 'original', string | undefined>>,
+  { ownBucket, nearest }: Pick<TakeOverPlan, 'ownBucket'> & { readonly nearest: readonly string[] },
   { replaces }: TakeOverRequest,
 ): Refusal | undefined {
-  const isConfirmed = original === undefined ? replaces.length > 0 : replaces.includes(original);
+  const [original] = nearest;
+  const isConfirmed = replaces.some((one) => original === undefined || nearest.includes(one));
   if (isConfirmed || mayUse({ bucket: ownBucket }, bucket)) return undefined;
   const mismatch = `table ${name} belongs to the bucket ${ownBucket}, not ${bucket}; check --bucket and --table`;
   if (original === undefined) return refused(mismatch);
   return refused(
-    `${mismatch}. If ${bucket} is a copy of that bucket, and table ${original} must never serve again, add --replaces ${original}`,
+    `${mismatch}. If ${bucket} is a copy of that bucket, and table ${original} must never serve again, add --replaces ${original}, and another --replaces for any other table that has served from ${bucket}`,
   );
 }
 
