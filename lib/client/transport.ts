@@ -4,7 +4,12 @@
  */
 import type { SideEffects } from '../wire/error-codes.ts';
 import { ClientError } from './client-error.ts';
-import { isPageForPublish, notWritten, withRedirectAdvice } from './internal/redirects.ts';
+import {
+  isPageForPublish,
+  notWritten,
+  unfollowedRedirect,
+  withRedirectAdvice,
+} from './internal/redirects.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
 import { answerError } from './problem.ts';
 import { type Timer, within } from './timer.ts';
@@ -94,7 +99,8 @@ async function withTimeout<Result>(
   } catch (error) {
     abort.end();
     signal.throwIfAborted();
-    throw error instanceof ClientError ? error : connectionError(error, request);
+    if (error instanceof ClientError) throw error;
+    throw unfollowedRedirect(error) ?? connectionError(error, request);
   }
 }
 

@@ -1,7 +1,7 @@
 /** A write through a URL that redirects: `fetch` repeats a POST as a GET after 301 or 302, and keeps it after 307 or 308. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { expect, onTestFinished } from 'vitest';
+import { expect, onTestFinished, vi } from 'vitest';
 import { type Client, connect } from '../../lib/client/connect.ts';
 import { inProcess } from '../support/api-test.ts';
 import { listen } from '../support/http/listen.ts';
@@ -59,4 +59,17 @@ test.for([307, 308])('LR28: a write through %i works', async (status, { api }) =
   for (const write of Object.values(WRITES)) await write(varve);
   expect(await varve.stream('s').describe()).toMatchObject({ next: 7 });
   expect(await varve.stream('new').describe()).toMatchObject({ next: 0 });
+});
+
+test('LR28: a redirect that Node 20 cannot follow is not retried, and its error names the fix', async () => {
+  const cause = new TypeError(
+    'Cannot perform ArrayBuffer.prototype.slice on a detached ArrayBuffer',
+  );
+  const fetch = vi.fn().mockRejectedValue(new TypeError('fetch failed', { cause }));
+  const declared = connect({ url: 'http://127.0.0.1:1', fetch, retry: { attempts: 2 } })
+    .stream('s')
+    .declare();
+
+  await expect(declared).rejects.toThrow('use the final URL');
+  expect(fetch).toHaveBeenCalledOnce();
 });
