@@ -1,5 +1,6 @@
 /** The cost of binding, unbinding and routing. None of these touches S3 or the tails of streams. */
 import { expect, test } from 'vitest';
+import { recentlyChanged } from '../../../lib/aws/exchanges/bind-exchange.ts';
 import { bindingPartition } from '../../../lib/aws/shared/table-key.ts';
 import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
 import { idOf, streamName } from '../../support/batches.ts';
@@ -163,3 +164,21 @@ test('X13: it also follows more than eight changes, and one with a long name', a
   await unbind(long);
   expect(await routeKeys(long)).toMatchObject({ bound: [] });
 });
+
+test('X13: a recreated exchange inherits no binding, although its revision is just above the cached one', async () => {
+  const { store, routeKeys } = await openLarge();
+  await store.exchanges.remove(exchangeName('e0'), exchangeIdOf(1));
+  const entry = entryOf('e0', 2);
+  await store.exchanges.create(entry);
+  for (let at = 0; at < 301; at++)
+    await store.exchanges.bind(entry, binding(TO_STREAM, `new.${at}`));
+
+  expect(await routeKeys('key.7', 'new.7')).toMatchObject({ bound: ['new.7'] });
+});
+
+test.each([0, -1])(
+  'X13: an item that is %i revisions ahead of the cache lists no changes',
+  (count) => {
+    expect(recentlyChanged({ la: { S: 'a' } }, count)).toBeUndefined();
+  },
+);

@@ -158,6 +158,12 @@ test('smaller batches with a key for each message have the ceiling of single pub
   ]);
 });
 
+test('full batches with deduplication values have that ceiling too', () => {
+  expect(warningsOf({ deduplication: '100', ...perSecond(500), batch: '100' })).toEqual([
+    expect.stringContaining('ceiling of 300'),
+  ]);
+});
+
 test('AS3: a provisioned table warns if it allows too few assistants to pack the load', () => {
   const flags = { size: '4096', batch: '256', streams: '16', retention: '7D' };
   const provisioned = (mib: number, more = {}) =>
