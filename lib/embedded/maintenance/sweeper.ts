@@ -5,10 +5,14 @@ import type { StoreWriter } from '../writer/store-writer.ts';
 const PAUSE_MS = 10;
 /** Keep retrying slowly, because an operator may free a full disk. */
 const RETRY_MS = 5_000;
+/** Streams take turns, so after fewer failures in a row the next step may well succeed. */
+const FAILURES_MAX = 16;
 
 export class Sweeper {
   #target: { readonly writer: StoreWriter; readonly failed: (error: unknown) => void } | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #failures = 0;
+  #reportedMs = Number.NEGATIVE_INFINITY;
 
   /** Sweeps immediately, to finish removals left by an earlier process. */
   start(writer: StoreWriter, failed: (error: unknown) => void): void {
@@ -32,9 +36,18 @@ export class Sweeper {
     this.#timer = undefined;
     try {
       if (await this.#target?.writer.call('sweep')) this.#after(PAUSE_MS);
+      this.#failures = 0;
     } catch (error) {
-      this.#target?.failed(error);
-      this.#after(RETRY_MS);
+      this.#report(error);
+      this.#failures = (this.#failures + 1) % FAILURES_MAX;
+      this.#after(this.#failures === 0 ? RETRY_MS : PAUSE_MS);
     }
+  }
+
+  #report(error: unknown): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#reportedMs < RETRY_MS) return;
+    this.#reportedMs = nowMs;
+    this.#target?.failed(error);
   }
 }
