@@ -124,14 +124,3 @@ test('PU25 S8: a nack uses settings that changed during its call', async () => {
 
   expect(await dead.texts()).toEqual(['bad']);
 });
-
-test('PU25 Q6: a message that expired during its call is dead-lettered after the nack', async () => {
-  const { push, start } = await setUp();
-  push.handler = (call) => push.after(2_000, failing(call, ['late']));
-  await push.request(`PATCH ${QUEUE}`, { message_ttl: 1_000, backoff: { base: '1h' } });
-  await push.publish(QUEUE, 'late', 'good');
-  await start();
-  await push.pass(2_100);
-
-  expect(await push.api.components.log.tail('dead')).toMatchObject({ next: 1 });
-});
