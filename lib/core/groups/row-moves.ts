@@ -7,8 +7,8 @@ import {
   type DeliveryRow,
   FRESH,
   isLineRow,
-  rowOffset,
   type RowState,
+  rowOffset,
   runsOfRows,
   withRuns,
 } from './delivery-row.ts';
