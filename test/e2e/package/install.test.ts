@@ -141,7 +141,10 @@ describe('from a tarball', () => {
     const NODE_OPTIONS = `--no-warnings --experimental-loader=${at('tarball/no-sdk.mjs')}`;
     const commands = 'varve publish plain hello --create; varve status; varve dev --help';
 
-    expect(await varve(commands, { NODE_OPTIONS, VARVE_URL: url })).toContain('1 message');
+    expect(await varve(commands, { NODE_OPTIONS, VARVE_URL: url })).toContain('1 stored');
+    await expect(varve('node -e "import(\'varve/client/aws\')"', { NODE_OPTIONS })).rejects.toThrow(
+      '@aws-sdk/',
+    );
   });
 
   fullTest('CP2: 300,000 events move to four partitions across a SIGKILL', async () => {
