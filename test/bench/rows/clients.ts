@@ -2,8 +2,11 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
+import { request } from 'node:http';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { fileURLToPath } from 'node:url';
 import { Redis } from 'ioredis';
 import { connect } from '../../../lib/client/connect.ts';
 import { startServerProcess } from '../../support/server-process.ts';
@@ -16,12 +19,15 @@ const PACKAGES = ['bullmq@6.9.0', 'ioredis@6.0.0'];
 const CONCURRENCY = 16;
 const ROUND_MS = 1_000;
 const BACKLOG = 3_000;
+const BARE_SERVER = fileURLToPath(new URL('../bare-server.ts', import.meta.url));
+/** The only row that has the floor: a Node server that writes and syncs each body, and nothing else. */
+const FLOOR_ROW = 'one publish at a time';
 
 const ROWS = {
   '64 concurrent publishes': (queue, job) => publishing(queue, job, 64),
   'publish to handler, 64 in flight': (queue, job) => handling(queue, job, 64),
   'working off a backlog': backlog,
-  'one publish at a time': (queue, job) => publishing(queue, job, 1),
+  [FLOOR_ROW]: (queue, job) => publishing(queue, job, 1),
   'publish to handler, one at a time': (queue, job) => handling(queue, job, 1),
 };
 
@@ -41,6 +47,10 @@ export async function* measureClients({ folder, under, baseline }, { quick, peer
     }),
     ...(peers && { BullMQ: started.use(await startBullMq(data, under)) }),
   };
+  const floors = {
+    'floor, fetch': started.use(await startFloor({ data, under }, postWithFetch)),
+    'floor, node:http': started.use(await startFloor({ data, under }, postWithHttp)),
+  };
   const noise = randomBytes(1 << 22).toString('base64');
   for (const bytes of [256, 2_048])
     for (const [title, trial] of Object.entries(ROWS)) {
@@ -51,7 +61,8 @@ export async function* measureClients({ folder, under, baseline }, { quick, peer
         const at = (++id * bytes) % (noise.length - bytes);
         return { id, text: noise.slice(at, at + bytes - 22) };
       };
-      const entries = Object.entries(products).map(([contender, { pid, queue }]) => ({
+      const contenders = { ...products, ...(title === FLOOR_ROW && floors) };
+      const entries = Object.entries(contenders).map(([contender, { pid, queue }]) => ({
         row,
         contender,
         pid,
@@ -137,6 +148,28 @@ async function startVarve(place, options = {}) {
     },
     [Symbol.asyncDispose]: () => server.end('SIGTERM'),
   };
+}
+
+async function startFloor(place, post) {
+  const server = await startServerProcess({ ...place, entry: BARE_SERVER, flags: ['--sync'] });
+  const url = `http://127.0.0.1:${server.port}`;
+  return {
+    pid: server.pid,
+    queue: async () => ({ publish: (json) => post(url, JSON.stringify(json)), close() {} }),
+    [Symbol.asyncDispose]: () => server.end(),
+  };
+}
+
+async function postWithFetch(url, body) {
+  const response = await fetch(url, { method: 'POST', body });
+  return await response.json();
+}
+
+async function postWithHttp(url, body) {
+  const response = await new Promise((resolve, reject) =>
+    request(url, { method: 'POST' }, resolve).on('error', reject).end(body),
+  );
+  return JSON.parse(await text(response));
 }
 
 /** Installs the library into the benchmark's folder, because nothing else needs it. */
