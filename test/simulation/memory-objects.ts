@@ -2,6 +2,8 @@
 import type { ObjectPage, Objects } from '../../lib/aws/shared/objects.ts';
 import { createTextOrderedMap } from './text-order.ts';
 
+/** Tables compete for these names, and the first write wins. */
+const CLAIMS = 'replaced/claims/';
 const NAMES_MAX = 1000;
 
 export interface ObjectCalls {
@@ -58,7 +60,8 @@ export function createMemoryObjects(): MemoryObjects {
       calls.put++;
       const present = objects.get(name);
       if (present === undefined) change(name, new Uint8Array(bytes));
-      else if (Buffer.compare(present, bytes) !== 0) throw new NameTakenTwice(name);
+      else if (!name.startsWith(CLAIMS) && Buffer.compare(present, bytes) !== 0)
+        throw new NameTakenTwice(name);
     },
 
     get: async (name) => read(name)?.slice(),

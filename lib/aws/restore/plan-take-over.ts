@@ -1,7 +1,9 @@
 /** Decides which tables a restored one replaces, or why it replaces none (SPEC FD13-FD16). It only reads. */
+import type { UptimeRecord } from '../../core/uptime.ts';
 import { ReplacedTable, StoreError } from '../../ports/store-error.ts';
 import { loadUptimeRecord } from '../maintenance/uptime-item.ts';
 import type { Table } from '../shared/table.ts';
+import { loadHolder } from './bucket-claim.ts';
 import type { NamedTable } from './guard-replaced.ts';
 import {
   hasPredecessor,
@@ -101,9 +103,11 @@ export async function planTakeOver(
     wrongBucket ??
     (await judgeWithoutOriginals(context, { ...plan, known }, request)) ??
     (await findOwners(context, plan, request));
+  const holder = decision.kind === 'replace' ? await loadHolder(context, standing) : undefined;
+  const inUse = await judgeHolder(context, holder);
   // A name that was refused may be a mistake, so it is kept only if the table knows no original.
   const named = originals.map((one) => ({ name: one, bucket: ownBucket }));
-  return { ...plan, decision, pending: known.length > 0 ? known : named };
+  return { ...plan, decision: inUse ?? decision, pending: known.length > 0 ? known : named };
 }
 
 function refused(reason: string): Refusal {
@@ -166,6 +170,32 @@ async function judgeWithoutOriginals(
   );
 }
 
+/** Refuses only if the holder of the bucket's claim is seen to serve from it: the loss of a claim stops no table. */
+export async function judgeHolder(
+  { name, bucket, tableNamed, nowMs }: TakeOverContext,
+  holder: string | undefined,
+): Promise<Refusal | undefined> {
+  if (holder === undefined || holder === name) return undefined;
+  const table = tableNamed(holder);
+  try {
+    if (recordedBucket(await loadStanding(table)) !== bucket) return undefined;
+    return judgeUptime(holder, await loadUptimeRecord(table), nowMs());
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+    return undefined;
+  }
+}
+
+function judgeUptime(
+  table: string,
+  uptime: UptimeRecord | undefined,
+  nowMs: number,
+): Refusal | undefined {
+  if (uptime === undefined || nowMs - uptime.seenMs >= IDLE_MS_MIN) return undefined;
+  const reason = `the maintenance of table ${table} ran in the last ten minutes; unless this is a drill, stop its functions and servers, wait ten minutes, and repeat the command`;
+  return { ...refused(reason), recentRun: { table, seenMs: uptime.seenMs } };
+}
+
 /** An original may itself have been replaced, as by an earlier attempt to restore it. */
 async function findOwners(
   context: TakeOverContext,
@@ -211,11 +241,7 @@ async function judgeOwner(
         : doubt(`a version before 0.6.0 may be maintaining table ${name}`, lineage);
     // Waiting would only delay this failure.
     if (isRequired && onceIdle.kind === 'refused') return onceIdle;
-    if (uptime && nowMs() - uptime.seenMs < IDLE_MS_MIN) {
-      const reason = `the maintenance of table ${name} ran in the last ten minutes; unless this is a drill, stop its functions and servers, wait ten minutes, and repeat the command`;
-      return { ...refused(reason), recentRun: { table: name, seenMs: uptime.seenMs } };
-    }
-    return onceIdle;
+    return judgeUptime(name, uptime, nowMs()) ?? onceIdle;
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
     // A table that is missing here may be serving in another account or region.

@@ -38,6 +38,7 @@ export interface ObjectPage {
 export interface Objects {
   /**
    * Succeeds if the object exists, since only an earlier attempt of this put can have written it.
+   * A bucket's claim is the exception, so its writer reads it afterwards.
    */
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void>;
 

@@ -2,6 +2,7 @@
 
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
+import { isReplacementRecordName } from '../../../lib/format/object-key.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { computingMs } from '../../../lib/programs/cost/function-cpu.ts';
 import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
@@ -306,7 +307,7 @@ async function measureStorageClass({ seed, seconds }, storage_class) {
   return {
     ...figures,
     'cents a million': (1e8 * usd) / publishes,
-    'objects left': objects.names().length,
+    'objects left': objects.names().filter((name) => !isReplacementRecordName(name)).length,
   };
 }
 

@@ -12,6 +12,10 @@ function replacing(name: string, what: string, patch: Patch): Mutation {
   return { name, what, scenario: 'replacing', seedsMax: 1_000, patches };
 }
 
+function cloning(name: string, what: string, patch: Patch): Mutation {
+  return { ...replacing(name, what, patch), scenario: 'cloning' };
+}
+
 export const RESTORE_MUTATIONS: readonly Mutation[] = [
   mutation('restore-ignores-totals', "accepts restored rows that differ from the root's totals", {
     find: 'totalsAgree(state, rows) &&',
@@ -46,7 +50,7 @@ export const RESTORE_MUTATIONS: readonly Mutation[] = [
   ),
   replacing('replaced-copy-deletes', "lets a drill's copy delete the objects of its original", {
     file: 'guard-replaced.ts',
-    find: 'await this.#refuseIfCopy();',
+    find: 'await this.#refuseUnlessOwner();',
     replace: '',
   }),
   replacing('replaced-late-mark', 'marks a table after the operator has returned to it', {
@@ -56,8 +60,8 @@ export const RESTORE_MUTATIONS: readonly Mutation[] = [
   }),
   replacing('replaced-by-drill', 'takes over from a table that is in use', {
     file: 'plan-take-over.ts',
-    find: 'nowMs() - uptime.seenMs < IDLE_MS_MIN',
-    replace: 'false',
+    find: 'nowMs - uptime.seenMs >= IDLE_MS_MIN',
+    replace: 'true',
   }),
   replacing('replaced-when-unreadable', 'takes over from a table that it cannot read', {
     file: 'plan-take-over.ts',
@@ -78,5 +82,25 @@ export const RESTORE_MUTATIONS: readonly Mutation[] = [
     file: 'take-over.ts',
     find: 'await changeStanding(context, (read) => clearMark(table, read));',
     replace: '',
+  }),
+  cloning('claim-ignored', 'deletes in a bucket that another table has claimed', {
+    file: 'guard-replaced.ts',
+    find: 'holder !== name',
+    replace: 'false',
+  }),
+  cloning('claim-assumed', 'takes its write of a claim for the first', {
+    file: 'bucket-claim.ts',
+    find: 'return (await loadHolder(claimant, standing)) ?? name;',
+    replace: 'return name;',
+  }),
+  cloning('claim-cached-for-ever', 'never reads a claim again', {
+    file: 'guard-replaced.ts',
+    find: '< RECHECK_MS',
+    replace: '< Infinity',
+  }),
+  cloning('claim-from-serving', 'takes the claim of a clone that serves', {
+    file: 'take-over.ts',
+    find: 'isOriginal || (await judgeHolder(context, holder))',
+    replace: 'isOriginal',
   }),
 ];

@@ -31,7 +31,7 @@ const { signal } = new AbortController();
 const telemetry = { error: (): void => {}, warn: (): void => {} };
 
 /** The world's table holds several, by a prefix of the partition key. */
-function tableIn(table: Table, name: string): Table {
+export function tableIn(table: Table, name: string): Table {
   const own = ({ k, s }: ItemKey): ItemKey => ({ k: `${name} ${k}`, s });
   return {
     ...table,
@@ -39,6 +39,10 @@ function tableIn(table: Table, name: string): Table {
     query: (request) => table.query({ ...request, k: `${name} ${request.k}` }),
     update: (request, resend) => table.update({ ...request, key: own(request.key) }, resend),
   };
+}
+
+export function storedIn(world: World, name: string, { k, s }: ItemKey): Item | undefined {
+  return world.table.items().find((item) => item.k.S === `${name} ${k}` && item.s.S === s);
 }
 
 class ReplacementStage {
@@ -71,8 +75,8 @@ class ReplacementStage {
     });
   }
 
-  stored(name: string, { k, s }: ItemKey): Item | undefined {
-    return this.world.table.items().find((item) => item.k.S === `${name} ${k}` && item.s.S === s);
+  stored(name: string, key: ItemKey): Item | undefined {
+    return storedIn(this.world, name, key);
   }
 
   owners(): readonly string[] {
@@ -110,7 +114,7 @@ function openService(stage: ReplacementStage, process: Process, name: string) {
     },
   };
   const guard = new ReplacementGuard(
-    { name, bucket: 'shared', table: unguarded, objects, layoutItem: check },
+    { name, bucket: 'shared', table: unguarded, objects, clock: process.clock, layoutItem: check },
     telemetry,
   );
   async function maintain(hasGarbage: boolean): Promise<void> {
@@ -219,7 +223,7 @@ function isRefusal(error: Error): boolean {
   );
 }
 
-function ignoreStoreError(error: unknown): void {
+export function ignoreStoreError(error: unknown): void {
   if (!(error instanceof StoreError)) throw error;
 }
 

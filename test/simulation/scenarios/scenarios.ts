@@ -22,6 +22,7 @@ import {
   setToken,
   trim,
 } from './change-streams.ts';
+import { CLAIM_SCENARIO } from './claim-scenario.ts';
 import { COLLECTION_RACES } from './collection-races.ts';
 import { COLLECTION_SCENARIO } from './collection-scenario.ts';
 import { acknowledge, changeConsumerLimit } from './consume.ts';
@@ -243,6 +244,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ELECTION_SCENARIO,
   { name: 'upgrading', begin: beginUpgrade, cast: [], finish: async () => {} },
   REPLACEMENT_SCENARIO,
+  CLAIM_SCENARIO,
   {
     name: 'everything',
     streams: 2,
