@@ -20,6 +20,7 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
   --undelete-days N         how long S3 keeps deleted objects (${FLAG_DEFAULTS['undelete-days']})
   --deliver-hours N         hours a day with a delayed message or expiry due within a minute (${FLAG_DEFAULTS['deliver-hours']})
   --delayed                 every message is delayed; those of one publish are due together (off)
+  --cancelled PERCENT       of the delayed messages are cancelled one by one, such as 33% (0%)
   --idempotency-keys        every message has an idempotency key (off)
   --idempotency-window DURATION   how long a key is remembered (${FLAG_DEFAULTS['idempotency-window']})
   --deduplication N         every message has a deduplication header, in a cache of this size (off)
@@ -58,6 +59,7 @@ function main(): void {
       'undelete-days': flag,
       'deliver-hours': flag,
       delayed: { type: 'boolean' },
+      cancelled: flag,
       'idempotency-keys': { type: 'boolean' },
       'idempotency-window': flag,
       deduplication: flag,

@@ -6,19 +6,19 @@ import { CPU_MS, computingMs, elapsedMs } from './function-cpu.ts';
 import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';
 import { meanMs, STORE_LATENCY } from './store-latency.ts';
 import { publishRate, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
-import type { Workload } from './workload.ts';
+import { BULK_MESSAGES_MIN, type Workload } from './workload.ts';
 
 /** As in infra/functions.yml. */
 export const DELIVER_MEMORY_MB = 512;
-/** As in lib/aws/delayed. The cost-budget tests compare the units of acceptance with the store's. */
+/** As in lib/aws/delayed. */
 const SHARDS = 4;
-const BULK_MESSAGES_MIN = 10;
 const INLINE_BYTES_MAX = 900;
 /** An entry of a bulk's compressed index. The id of a message with an idempotency key ends in a hash. */
 const INDEX_ENTRY_BYTES = { plain: 3, keyed: 10 };
 const PLAN_ENTRY_BYTES = 22;
 /** The requests to the table that a plan sends one after another. */
 const PLAN_CALLS = { reads: 6, writes: 4 };
+const CANCELLATION_CALLS = { reads: 3, writes: 1 };
 /** `deliver` keeps running if a message is due within this time. */
 const LOOKAHEAD_SECONDS = 62;
 const WRITE: Units = { puts: 0, gets: 0, writeUnits: 1, readUnits: 0 };
@@ -56,12 +56,34 @@ export function acceptanceUnits(workload: Workload): Units {
   ]);
 }
 
-export function acceptanceMs(workload: Workload): number {
+function acceptanceMs(workload: Workload): number {
   const { s3Put, dynamodbRead, dynamodbWrite } = STORE_LATENCY;
   const puts = Number(hasObject(workload));
   const tableMs =
     meanMs(dynamodbWrite) + meanMs(isSinglePut(workload) ? dynamodbRead : dynamodbWrite);
   return puts * meanMs(s3Put) + tableMs + computingMs(2 + puts, workload.memoryMb);
+}
+
+/** Cancellations a month, each of which is a request. */
+export function cancellationsOf(workload: Workload): number {
+  return volumeOf(workload).messages * (workload.cancelledShare ?? 0);
+}
+
+/** The API's time for a month of publishes and cancellations, without transfers and deduplication. */
+export function delayingSeconds(workload: Workload): number {
+  const { dynamodbRead, dynamodbWrite } = STORE_LATENCY;
+  const { reads, writes } = CANCELLATION_CALLS;
+  const cancellationMs =
+    reads * meanMs(dynamodbRead) +
+    writes * meanMs(dynamodbWrite) +
+    computingMs(reads + writes, workload.memoryMb);
+  const { publishes } = volumeOf(workload);
+  return (publishes * acceptanceMs(workload) + cancellationsOf(workload) * cancellationMs) / 1_000;
+}
+
+/** The messages that are not cancelled. */
+function dueWorkload({ cancelledShare = 0, ...workload }: Workload): Workload {
+  return { ...workload, messagesPerSecond: workload.messagesPerSecond * (1 - cancelledShare) };
 }
 
 /** What one publish adds to the plan that releases it. */
@@ -98,8 +120,9 @@ function planRate(workload: Workload): number {
 }
 
 /** The workload as its streams and readers see it: a plan makes one unchecked append to each of its streams. */
-export function releasedWorkload(workload: Workload): Workload {
-  if (!workload.delayed) return workload;
+export function releasedWorkload(published: Workload): Workload {
+  if (!published.delayed) return published;
+  const workload = dueWorkload(published);
   const { delayed: _delayed, idempotencyWindowMs: _window, cacheSize: _size, ...rest } = workload;
   const { streams, messagesPerSecond, deliverHours } = workload;
   const plans = planRate(workload);
@@ -116,15 +139,17 @@ export function releasedWorkload(workload: Workload): Workload {
 }
 
 /** For a month, without deduplication and the appends of {@link releasedWorkload}. */
-export function delayedUnits(workload: Workload): Units {
-  const { release, publish, raiseCutoff, pollDue, tailRead } = OPERATION_UNITS;
+export function delayedUnits(published: Workload): Units {
+  const { release, publish, raiseCutoff, pollDue, tailRead, cancelHeld } = OPERATION_UNITS;
+  const workload = dueWorkload(published);
   const { publishes, messages } = volumeOf(workload);
   const rate = planRate(workload);
   const plans = rate * busyShards(workload) * SECONDS_PER_MONTH;
   const listedBytes = formsBulks(workload) ? 0 : (PLAN_ENTRY_BYTES * messages) / plans;
   const planWrites = release.writeUnits - publish.writeUnits;
   return sumUnits([
-    [acceptanceUnits(workload), publishes],
+    [acceptanceUnits(workload), volumeOf(published).publishes],
+    [cancelHeld, cancellationsOf(published)],
     [removalUnits(workload), publishes],
     [WRITE, plans * planWrites * (1 + Math.floor(listedBytes / 1_024))],
     [tailRead, plans * PLAN_CALLS.reads],

@@ -115,7 +115,7 @@ export const OPERATION_UNITS = {
   delayBulk: units({ puts: 1, writeUnits: 8 }),
   /** What a bulk adds to the release that takes all of it, with the same addition for its index. */
   releaseBulk: units({ gets: 1, writeUnits: 9 }),
-  cancelHeld: units({ writeUnits: 7 }),
+  cancelHeld: units({ writeUnits: 7, readUnits: 6 }),
   /** A poll that finds nothing due. */
   pollDue: units({ readUnits: 4 }),
   /** Looks up an idempotency key or a value of a large cache, and writes its item. */

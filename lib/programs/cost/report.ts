@@ -4,6 +4,7 @@ import type { Bill } from './bill.ts';
 import { capacityWarnings } from './ceilings.ts';
 import { formatQuantity, formatUsd } from './format-number.ts';
 import { peerBills } from './peer-bills.ts';
+import { batchingSaving, bestSetting, SAVING_MIN, type Saving } from './savings.ts';
 import { shortcomings } from './shortcomings.ts';
 import { varveBill } from './varve-bill.ts';
 import { volumeOf } from './volume.ts';
@@ -16,35 +17,65 @@ const SHOWN_USD_MIN = 0.0005;
 export function costReport(workload: Workload): string {
   const own = varveBill(workload);
   const peers = peerBills(workload);
-  return [
-    heading(workload),
-    '',
-    summary(own, workload),
-    ...own.lines
-      .filter(({ usd }) => usd >= SHOWN_USD_MIN)
-      .map(({ label, quantity, usd }) => {
-        return `    ${label.padEnd(24)} ${formatQuantity(quantity).padStart(16)} ${formatUsd(usd).padStart(12)}`;
-      }),
-    `    ${sourceOf(own)}`,
-    '',
-    ...peers.flatMap((bill) => [summary(bill, workload), `    ${sourceOf(bill)}`]),
-    '',
-    'Where Varve loses',
-    ...shortcomings(workload, own, peers).map((text) => wrapped(text)),
-    warningReport(workload),
-  ].join('\n');
+  const items = own.lines
+    .filter(({ usd }) => usd >= SHOWN_USD_MIN)
+    .map(({ label, quantity, usd }) => {
+      return `    ${label.padEnd(24)} ${formatQuantity(quantity).padStart(16)} ${formatUsd(usd).padStart(12)}`;
+    });
+  const sections = [
+    [summary(own, workload), ...verdict(workload), ...savings(workload)],
+    [heading(workload), ...items, `    ${sourceOf(own)}`],
+    ...peerSection(
+      'Cheaper for this workload',
+      peers.filter(({ usd }) => usd < own.usd),
+      workload,
+    ),
+    ...peerSection(
+      'Not cheaper',
+      peers.filter(({ usd }) => usd >= own.usd),
+      workload,
+    ),
+    ['Keep in mind', ...shortcomings(workload, own).map((text) => wrapped(text))],
+  ];
+  return `${sections.map((lines) => lines.join('\n')).join('\n\n')}\n`;
 }
 
 /** Empty if the workload is within every ceiling. */
 export function warningReport(workload: Workload): string {
+  const lines = warningLines(workload);
+  return lines.length === 0 ? '' : `\n${lines.join('\n')}\n`;
+}
+
+function warningLines(workload: Workload): readonly string[] {
   const warnings = capacityWarnings(workload).map((text) => wrapped(text));
-  if (warnings.length === 0) return '';
-  return [
-    '',
-    'Warning: a stage may not sustain this workload (docs/capacity.md)',
-    ...warnings,
-    '',
-  ].join('\n');
+  if (warnings.length === 0) return [];
+  return ['Warning: a stage may not sustain this workload (docs/capacity.md)', ...warnings];
+}
+
+function verdict(workload: Workload): readonly string[] {
+  const warnings = warningLines(workload);
+  if (warnings.length > 0) return warnings;
+  return ['A stage sustains this workload, by its modelled ceilings (docs/capacity.md).'];
+}
+
+function savings(workload: Workload): readonly string[] {
+  const setting = bestSetting(workload);
+  const batching = batchingSaving(workload);
+  const priced = ({ usd, text }: Saving): string => `${formatUsd(usd)} a month with ${text}.`;
+  const lines = [
+    setting
+      ? `The setting that saves most: ${priced(setting)}`
+      : `No setting saves ${100 * SAVING_MIN}% or more.`,
+    ...(batching ? [`If producers can batch: ${priced(batching)}`] : []),
+  ];
+  return lines.map((text) => wrapped(text, ''));
+}
+
+function peerSection(title: string, bills: readonly Bill[], workload: Workload): string[][] {
+  const lines = bills
+    .toSorted((one, other) => one.usd - other.usd)
+    .flatMap((bill) => [summary(bill, workload), `    ${sourceOf(bill)}`]);
+  return bills.length === 0 ? [] : [[title, ...lines]];
 }
 
 function heading(workload: Workload): string {
@@ -65,6 +96,9 @@ function heading(workload: Workload): string {
       (workload.delayed
         ? 'Every message is delayed; those of one publish are due together. '
         : '') +
+      (workload.cancelledShare
+        ? `${formatQuantity(100 * workload.cancelledShare)}% are cancelled. `
+        : '') +
       (cacheSize ? `Deduplication in a cache of ${cacheSize}. ` : '') +
       `Functions of ${workload.memoryMb} MB. Deleted objects stay ${workload.undeleteDays} days.`,
     '',
@@ -75,7 +109,7 @@ function summary({ name, usd }: Bill, workload: Workload): string {
   const { gibIn, messages } = volumeOf(workload);
   const perGib = `${formatUsd(usd / gibIn)} a GiB`;
   const perMillion = `${formatUsd((usd / messages) * 1e6)} per million messages`;
-  return `${name.padEnd(44)} ${formatUsd(usd).padStart(12)}   ${perGib}, ${perMillion}`;
+  return `${name.padEnd(34)} ${formatUsd(usd).padStart(10)} a month, ${perGib}, ${perMillion}`;
 }
 
 function sourceOf({ source, note }: Bill): string {

@@ -1,4 +1,4 @@
-/** Explains which services are cheaper for a workload, and the drawbacks that the bill does not show. */
+/** Explains the drawbacks and the costs that the bill does not show. */
 import type { Bill } from './bill.ts';
 import { formatUsd } from './format-number.ts';
 import { computingMs } from './function-cpu.ts';
@@ -7,23 +7,16 @@ import { INTERNET_GIB } from './prices.ts';
 import { STORE_LATENCY } from './store-latency.ts';
 import { derivedUsageOf, isExpress, isPacked, varveBill } from './varve-bill.ts';
 import { SECONDS_PER_MONTH, volumeOf } from './volume.ts';
-import { batchMax, type Workload } from './workload.ts';
+import type { Workload } from './workload.ts';
 
-const BATCHES_WORTH_NAMING = [10, 100, 1_000];
 const DELAYED_PEERS = 'The bills of the other services are for the same messages without a delay.';
 
-export function shortcomings(
-  workload: Workload,
-  own: Bill,
-  peers: readonly Bill[],
-): readonly string[] {
+export function shortcomings(workload: Workload, own: Bill): readonly string[] {
   const unpriced = workload.delayed
-    ? 'storage of messages while they wait, cancellations, writes for stored offsets and groups'
+    ? `storage of messages while they wait, ${workload.cancelledShare === undefined ? 'cancellations (--cancelled), ' : ''}writes for stored offsets and groups`
     : 'writes for stored offsets, groups and delayed messages';
   return [
-    ...cheaperPeers(own, peers),
     ...internetReaders(workload, own),
-    ...batching(workload, own),
     ...singleMessages(workload),
     ...(workload.delayed ? [DELAYED_PEERS] : publishLatency(workload)),
     workload.push
@@ -37,15 +30,6 @@ function publishLatency(workload: Workload): readonly string[] {
   return [...(isExpress(workload) ? [] : [latency(workload)]), ...busyStream(workload)];
 }
 
-function cheaperPeers(own: Bill, peers: readonly Bill[]): readonly string[] {
-  const cheaper = peers.filter(({ usd }) => usd < own.usd);
-  if (cheaper.length === 0) return ['For this workload none of the others is cheaper.'];
-  const names = cheaper.map(({ name, usd, note }) => {
-    return `${name} (${formatUsd(usd)}${note === undefined ? '' : `: ${note}`})`;
-  });
-  return [`Cheaper for this workload: ${names.join('; ')}.`];
-}
-
 /** Makes the bill comparable with those of services outside AWS. */
 function internetReaders(workload: Workload, own: Bill): readonly string[] {
   const usd = volumeOf(workload).gibOut * INTERNET_GIB;
@@ -55,25 +39,9 @@ function internetReaders(workload: Workload, own: Bill): readonly string[] {
   ];
 }
 
-/** What larger publishes would save. */
-function batching(workload: Workload, own: Bill): readonly string[] {
-  if (workload.batch > 1) return [];
-  const possible = BATCHES_WORTH_NAMING.filter((batch) => batch <= batchMax(workload));
-  const larger = possible.map((batch) => {
-    return `${batch} per publish ${formatUsd(varveBill({ ...workload, batch }).usd)}`;
-  });
-  if (workload.delayed)
-    return [
-      `Each delayed publish pays for its own table writes. In batches the same messages cost: ${larger.join(', ')}, instead of ${formatUsd(own.usd)}.`,
-    ];
-  return [
-    `Each publish pays for ${isExpress(workload) ? 'at least three table writes' : 'a PUT, regardless of size'}. In batches the same messages cost: ${larger.join(', ')}, instead of ${formatUsd(own.usd)}. The server batches concurrent publishes automatically (--linger).`,
-  ];
-}
-
 /** Reports the volume above which Kinesis is cheaper for unbatched publishes to one stream. */
 function singleMessages(workload: Workload): readonly string[] {
-  const publishes = kinesisBreakEven(workload);
+  const publishes = workload.delayed ? undefined : kinesisBreakEven(workload);
   if (publishes === undefined) return [];
   const millions = (publishes / 1e6).toFixed(1);
   return [

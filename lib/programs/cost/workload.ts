@@ -44,6 +44,8 @@ export interface Workload {
   readonly cacheSize?: number;
   /** Every message is delayed, and those of one publish are due together. */
   readonly delayed?: true;
+  /** The share of the delayed messages that are cancelled by their id. */
+  readonly cancelledShare?: number;
   readonly express?: true;
   readonly autoExpress?: AutoExpress;
   readonly provisioned?: true;
@@ -85,6 +87,7 @@ export type Flags = { readonly [Name in FlagName]?: string | undefined } & {
   readonly deduplication?: string | undefined;
   readonly queue?: boolean | undefined;
   readonly delayed?: boolean | undefined;
+  readonly cancelled?: string | undefined;
   readonly express?: boolean | undefined;
   readonly 'auto-express'?: string | undefined;
   readonly 'no-auto-express'?: boolean | undefined;
@@ -102,6 +105,8 @@ const UNIT_BYTES: { readonly [unit: string]: number } = {
 };
 /** Larger values are assumed to be typos. */
 const COUNT_MAX = 1e9;
+/** As in lib/aws/delayed. The cost-budget tests compare the units of acceptance with the store's. */
+export const BULK_MESSAGES_MIN = 10;
 export const PUSH_BATCH_MAX = 1_000;
 const MEMORY_MB = { min: 128, max: 10_240 };
 /** A reader that needs lower latency would use an event stream. */
@@ -137,6 +142,7 @@ function readFlags(flags: Flags): Workload {
     ...(flags.queue && { queue: true }),
     ...readDeduplication(flags),
     ...(flags.delayed && { delayed: true }),
+    ...readCancelled(flags, whole('batch', 1, MESSAGES_PER_REQUEST_MAX)),
     ...(flags.express && { express: true }),
     ...readAutoExpress(flags),
     ...(flags.provisioned && { provisioned: true }),
@@ -149,6 +155,21 @@ function readFlags(flags: Flags): Workload {
       },
     }),
   };
+}
+
+function readCancelled(flags: Flags, batch: number): Pick<Workload, 'cancelledShare'> {
+  const { cancelled: text, delayed } = flags;
+  if (text === undefined) return {};
+  if (!delayed) throw new FlagError('--cancelled needs --delayed');
+  if (!/^[0-9]{1,2}(\.[0-9]+)?%$/.test(text))
+    throw new FlagError(
+      `--cancelled must be a percentage below 100, such as 33%, not ${show(text)}`,
+    );
+  if (batch >= BULK_MESSAGES_MIN)
+    throw new FlagError(
+      `--cancelled prices only messages that are published in batches of fewer than ${BULK_MESSAGES_MIN}; set --batch 1`,
+    );
+  return { cancelledShare: Number.parseFloat(text) / 100 };
 }
 
 function readOrdering(text: string): Ordering {
@@ -205,10 +226,14 @@ function checkPush(flags: Flags): Flags {
   throw new FlagError(`--${unused} ${flags.push ? 'has no effect with' : 'needs'} --push`);
 }
 
+export function requestMessagesMax({ messageBytes }: Workload): number {
+  return Math.floor(REQUEST_BYTES_MAX / messageBytes);
+}
+
 function checkRequest(workload: Workload): Workload {
   const { messageBytes, batch } = workload;
-  if (messageBytes * batch <= REQUEST_BYTES_MAX) return workload;
-  const most = Math.floor(REQUEST_BYTES_MAX / messageBytes);
+  const most = requestMessagesMax(workload);
+  if (batch <= most) return workload;
   throw new FlagError(
     `--batch ${batch} of --size ${messageBytes} exceeds the publish limit of 4 MiB; use at most --batch ${most}`,
   );

@@ -132,11 +132,7 @@ test.each([900, 4_000])(
     const store = await openHolding();
     await store.clock.advance(2_000);
     const [id = heldIdOf(0, 0)] = await delay(store, bodyOf(bytes));
-    const { writeUnits, puts } = await store.costOf(() => store.timers.cancel(id));
-    expect({ writeUnits, puts }).toEqual({
-      writeUnits: cancelHeld.writeUnits,
-      puts: 0,
-    });
+    expect(await store.costOf(() => store.timers.cancel(id))).toEqual(cancelHeld);
   },
 );
 

@@ -2,12 +2,14 @@
 import { CEILINGS } from '../../../lib/programs/cost/ceilings.ts';
 import { BENCH_SIZE } from './bench-size.ts';
 import { type LiveLoad, measureLive } from './live-load.ts';
+import { measureReminders } from './reminder-load.ts';
 import { measureSteady } from './steady-load.ts';
 import { faultsOf } from './steady-verdict.ts';
 import { measureStreamOverload } from './stream-overload.ts';
 
 /** Single events a second. The row then takes about half an hour. */
 const STEADY_RATE = 60;
+const REMINDERS = { perDay: 1_000_000, cancelledPercent: 33, seconds: 900 * BENCH_SIZE };
 const SECONDS = 30;
 const SETTLING_MS = 240_000;
 const push = { kind: 'push' };
@@ -105,6 +107,11 @@ function* rows() {
     yield [
       `capacity: after an overload, ${name}`,
       ({ seed }) => measureStreamOverload({ ...load, seed }),
+    ];
+  for (const [name, hasKeys] of Object.entries({ with: true, without: false }))
+    yield [
+      `reminders: a million a day, ${name} idempotency keys`,
+      ({ seed }) => measureReminders({ ...REMINDERS, hasKeys, seed }),
     ];
   yield ['a whole stage in a steady state', measureWholeStage];
 }

@@ -17,7 +17,7 @@ const EARLY_MS = 10 * MINUTE_MS;
 const BATCH = 100;
 const EVENTS_PER_DELAYED = 40;
 const EVENTS_PER_KEY_READ = 1_000;
-const DELAY_MS_MAX = 2 * MINUTE_MS;
+const DELAYS = { delayMsMax: 2 * MINUTE_MS, cancelledShare: 1 / 3 };
 const QUIET = { streams: 20, rate: 20 / 300 };
 const TICK_MS = 20;
 
@@ -66,7 +66,7 @@ class SteadyRun {
       this.#stage.sleep(SPIKE.minute * MINUTE_MS).then(() => this.#send(spike)),
       this.#sample(),
     ]);
-    await this.#stage.sleep(DELAY_MS_MAX + MINUTE_MS);
+    await this.#stage.sleep(DELAYS.delayMsMax + MINUTE_MS);
     for (const stream of busy) stream.checkDelivered();
     for (const stream of [...busy, ...this.#quiet]) await stream.checkRetained();
     return this.#figures();
@@ -122,10 +122,10 @@ class SteadyRun {
     const sources = [
       [rate, (random) => events.publish(random)],
       [rate / BATCH, (random) => batches.publish(random, { batch: BATCH })],
-      [
-        rate / EVENTS_PER_DELAYED,
-        (random) => delayed.publish(random, { delayMs: Math.ceil(random() * DELAY_MS_MAX) }),
-      ],
+      ...[1, BATCH].map((batch) => [
+        rate / EVENTS_PER_DELAYED / batch,
+        (random) => delayed.delay(random, { ...DELAYS, batch }),
+      ]),
       [
         rate / EVENTS_PER_KEY_READ,
         async (random) => this.#keyReadsMs.push(await events.readKey(random)),
@@ -177,6 +177,7 @@ class SteadyRun {
         (sum, one) => sum + one.published,
         0,
       ),
+      cancelled: this.#busy.delayed.cancelled,
       collections: this.#collectionsMs.length,
       errors: errors + denied + timeouts,
       ...Object.fromEntries(lags),
@@ -193,7 +194,7 @@ class SteadyRun {
     };
   }
 
-  /** `varve cost` prices one kind of stream at a time, and has no flag for reads by key. */
+  /** `varve cost` prices one kind of stream at a time. It has no flag for reads by key, and none for varied due times in a batch. */
   #estimate(): number {
     const { rate } = this.#load;
     const common = {
@@ -206,7 +207,11 @@ class SteadyRun {
     const workloads = [
       { 'messages-per-second': rate, push: true, ordering: 'key' },
       { 'messages-per-second': rate, batch: BATCH },
-      { 'messages-per-second': rate / EVENTS_PER_DELAYED, 'deliver-hours': 24 },
+      {
+        'messages-per-second': (2 * rate) / EVENTS_PER_DELAYED,
+        delayed: true,
+        cancelled: `${(100 * DELAYS.cancelledShare).toFixed(1)}%`,
+      },
       { 'messages-per-second': QUIET.rate, streams: QUIET.streams, readers: 0 },
     ];
     return workloads.reduce(

@@ -7,11 +7,13 @@ import { eventRecord, idOf, KEYS, keyText } from './numbered-events.ts';
 
 /** A stream that expires within an hour would not be packed. */
 export const RETENTION_MS = 75 * 60_000;
+const LATE_CANCELLATION_MS = 1_000;
 
 export class SteadyStream {
   readonly name: string;
   readonly handle;
   readonly #stage;
+  readonly #delayed;
   /** By number. */
   readonly #events = [];
   readonly #byKey = new Map<number, number[]>();
@@ -21,11 +23,17 @@ export class SteadyStream {
   constructor(stage, name: string) {
     this.#stage = stage;
     this.name = name;
-    this.handle = stage.client().stream(name);
+    const varve = stage.client();
+    this.handle = varve.stream(name);
+    this.#delayed = varve.delayed;
   }
 
   get published(): number {
     return this.#events.length;
+  }
+
+  get cancelled(): number {
+    return this.#events.filter(({ isCancelled }) => isCancelled).length;
   }
 
   async declare(settings = { maxAge: `${RETENTION_MS}ms` }) {
@@ -33,29 +41,58 @@ export class SteadyStream {
     await this.handle.declare(settings);
   }
 
-  async publish(random: () => number, { batch = 1, delayMs = 0 } = {}) {
-    const dueMs = this.#stage.clock.elapsedMs() + delayMs;
+  /** `drawDelayMs` gives each message its delay. Returns the events, and the receipts of the delayed ones. */
+  async publish(random: () => number, { batch = 1, drawDelayMs = () => 0 } = {}) {
+    const nowMs = this.#stage.clock.elapsedMs();
     const events = Array.from({ length: batch }, (_, at) => ({
       id: this.published + at,
       key: Math.floor(random() * KEYS),
-      dueMs,
+      dueMs: nowMs + drawDelayMs(),
       lagMs: undefined,
       offset: undefined,
+      isCancelled: false,
     }));
     this.#events.push(...events);
     const records = events.map((event) => eventRecord(event, random));
-    const delayed = [{ index: 0, field: 'delay_ms', delay: { kind: 'after', ms: delayMs } }];
+    const delayed = events
+      .map(({ dueMs }, index) => {
+        const delay = { kind: 'after', ms: Math.round(dueMs - nowMs) };
+        return { index, field: 'delay_ms', delay };
+      })
+      .filter(({ delay }) => delay.ms > 0);
     const request = {
       stream: this.name,
       batch: encodeBatch(records, true),
-      ...(delayMs > 0 && { delayed }),
+      ...(delayed.length > 0 && { delayed }),
     };
-    const ms = await this.#stage.request((api) => publishMessages(api, request));
+    let result: unknown;
+    const ms = await this.#stage.request(async (api) => {
+      result = await publishMessages(api, request);
+    });
     assert(ms !== undefined, `${this.name} refused a publish`);
     for (const { id, key } of events) {
       if (!this.#byKey.has(key)) this.#byKey.set(key, []);
       this.#byKey.get(key).push(id);
     }
+    return { events, held: result?.held };
+  }
+
+  /** Cancels some of the messages, each at a random time until just after it is due. */
+  async delay(random: () => number, { batch, delayMsMax, cancelledShare }) {
+    const { clock, sleep } = this.#stage;
+    const drawDelayMs = () => Math.ceil(random() * delayMsMax);
+    const { events, held } = await this.publish(random, { batch, drawDelayMs });
+    const cancel = async ({ index, id }) => {
+      const event = events[index];
+      await sleep(random() * Math.max(event.dueMs + LATE_CANCELLATION_MS - clock.elapsedMs(), 0));
+      try {
+        await this.#delayed.cancel(id);
+        event.isCancelled = true;
+      } catch (error) {
+        if (error.code !== 'delayed_not_found') throw error;
+      }
+    };
+    await Promise.all(held.filter(() => random() < cancelledShare).map(cancel));
   }
 
   /** Call for each message that the stream's consumer gets. */
@@ -90,20 +127,25 @@ export class SteadyStream {
   }
 
   checkDelivered() {
-    const missing = this.#events.filter(({ lagMs }) => lagMs === undefined);
+    const undelivered = this.#events.filter(({ lagMs }) => lagMs === undefined);
+    const missing = undelivered.filter(({ isCancelled }) => !isCancelled);
     assert.equal(missing.length, 0, `${this.name} did not deliver ${missing.length} events`);
+    assert.equal(undelivered.length, this.cancelled, `${this.name} delivered a cancelled event`);
   }
 
   /** Call after the last delivery. */
   async checkRetained() {
     const found = await this.#read({});
-    assert(!found.has(0), `${this.name} has expired nothing`);
-    this.#checkFound([...this.#events.keys()], found);
+    const ids = this.#events.filter(({ isCancelled }) => !isCancelled).map(({ id }) => id);
+    assert(!found.has(ids[0]), `${this.name} has expired nothing`);
+    this.#checkFound(ids, found);
   }
 
   /** Of the events that were due in the period. */
   lagP99Ms({ fromMs, endMs }): number {
-    const due = this.#events.filter(({ dueMs }) => fromMs <= dueMs && dueMs < endMs);
+    const due = this.#events.filter(
+      ({ dueMs, isCancelled }) => !isCancelled && fromMs <= dueMs && dueMs < endMs,
+    );
     return percentiles(due.map(({ lagMs }) => lagMs)).p99Ms;
   }
 

@@ -16,6 +16,7 @@ export function faultsOf(figures: Record<string, number>): string[] {
   const billError = figures['dollars/hour, estimated'] / figures['dollars/hour'] - 1;
   const holds = {
     'collection did not cycle twice': figures.collections >= 2,
+    'nothing was cancelled': figures.cancelled > 0,
     'a function failed': figures.errors === 0,
     'table items grow': growth('items') <= STORED_GROWTH_MAX,
     'objects grow': growth('objects') <= STORED_GROWTH_MAX,

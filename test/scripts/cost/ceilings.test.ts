@@ -5,7 +5,9 @@ import { CEILINGS, ceilingWarnings } from '../../../lib/programs/cost/ceilings.t
 import { warningReport } from '../../../lib/programs/cost/report.ts';
 import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 
-const PAGE = readFileSync('docs/capacity.md', 'utf8');
+const PAGE = ['docs/capacity.md', 'docs/reference/ceilings.md']
+  .map((path) => readFileSync(path, 'utf8'))
+  .join('');
 const PUSH = { push: true, readers: '1' };
 const LARGE_CALLS = { ...PUSH, 'push-batch': '100' };
 const KEYS = { 'idempotency-keys': true };
@@ -22,10 +24,10 @@ const ROWS = {
   checkedPublishes: ['Publishes with an idempotency key', KEYS, '--streams'],
   namedPublishes: ['Publishes by more than 12', { publishers: '13' }, '--batch'],
   checkedMessages: ['Messages in batches of 100', { ...KEYS, batch: '100' }, 'one idempotency key'],
-  streamMib: ['MiB to pack', {}, '--streams', mebibytes],
-  unorderedPush: ['Push, unordered', { ...PUSH, batch: '10' }, 'batch_size'],
-  keyOrderPush: ['Push in key order', { ...PUSH, ordering: 'key' }, 'batch_size'],
-  streamOrderPush: ['Push in stream order', { ...PUSH, ordering: 'stream' }, 'batch_size'],
+  streamMib: ['MiB to pack |', {}, '--streams', mebibytes],
+  unorderedPush: ['Events that are pushed', { ...PUSH, batch: '10' }, 'batch_size'],
+  keyOrderPush: ['Events that are pushed', { ...PUSH, ordering: 'key' }, 'batch_size'],
+  streamOrderPush: ['Events that are pushed', { ...PUSH, ordering: 'stream' }, 'batch_size'],
   threeTargets: ['Each of three targets', { ...PUSH, readers: '3' }, 'push_memory_mb'],
   batchedPush: ['Push of batches', { ...LARGE_CALLS, batch: '100' }, 'push_memory_mb'],
   targetMessages: [
@@ -38,7 +40,7 @@ const ROWS = {
   followedMib: ['`follow()` of large events', { readers: '1' }, '--streams', mebibytes],
   workerMessages: ['One `work()` |', { queue: true, readers: '1', batch: '10' }, '--readers'],
   queueMessages: ['Several `work()`', { queue: true, readers: '100', batch: '100' }, '--streams'],
-  stagePublishes: ['Publishes to pack', { streams: '32' }, '--batch'],
+  stagePublishes: ['Publishes to a whole stage', { streams: '32' }, '--batch'],
   stageMib: ['MiB to pack and collect', { streams: '32' }, 'stages', mebibytes],
   expressPublishes: ['Express publishes', { streams: '32', express: true }, '--batch'],
   expressStreams: ['Streams with an express', { express: true }, 'standard', streamsOf(0.125)],
@@ -46,6 +48,9 @@ const ROWS = {
   busyPushedStreams: ['Pushed streams', PUSH, 'push_invocations', streamsOf(10)],
   quietPushedPublishes: ['Publishes to quiet', { ...PUSH, streams: '3000' }, '--batch'],
 };
+
+/** For a row with several figures. */
+const POSITIONS = { keyOrderPush: 1, streamOrderPush: 2 };
 
 function workloadOf(flags: object) {
   return parseWorkload({ size: '256', batch: '1', readers: '0', ...flags }).workload;
@@ -64,7 +69,8 @@ test.each(Object.keys(CEILINGS))(
   (name) => {
     const [start, flags, remedy, flagsAt = perSecond] = ROWS[name];
     const row = PAGE.split('\n').find((line) => line.startsWith(`| ${start}`));
-    const ceiling = Number.parseInt(row.split('|')[2].replaceAll(',', ''), 10);
+    const figure = row.split('|')[2].split(', or ')[POSITIONS[name] ?? 0];
+    const ceiling = Number.parseInt(figure.replaceAll(',', ''), 10);
 
     expect(warningsOf({ ...flags, ...flagsAt(ceiling) })).toEqual([]);
     expect(warningsOf({ ...flags, ...flagsAt(ceiling + 1) })).toEqual([

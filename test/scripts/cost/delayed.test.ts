@@ -75,3 +75,22 @@ test('the command warns on standard error, and succeeds with its usual fields', 
   expect(Object.keys(JSON.parse(stdout))).toEqual(['workload', 'varve', 'peers']);
   expect(stderr).toContain('9,000 delayed messages a second to one stream');
 });
+
+test('a cancelled message pays for a request and a transaction instead of its release', () => {
+  const half = { cancelled: '50%' };
+  const writes = (flags) => delayedUnits(workloadAt(0.001, flags)).writeUnits;
+
+  expect(writes(half) / (0.001 * SECONDS_PER_MONTH)).toBeCloseTo(1 + 7 / 2 + (1 + 2 + 8) / 2, 1);
+  expect(billed('Lambda requests', 200, half)).toBeCloseTo(300, 0);
+  expect(releasedWorkload(workloadAt(200, half)).messagesPerSecond).toBe(100);
+  expect(varveBill(workloadAt(1, { cancelled: '0%' }))).toEqual(varveBill(workloadAt(1)));
+});
+
+test.for([
+  [{ cancelled: '33%' }, '--cancelled needs --delayed'],
+  [{ delayed: true, cancelled: '0.33' }, 'a percentage below 100, such as 33%, not "0.33"'],
+  [{ delayed: true, cancelled: '100%' }, 'a percentage below 100'],
+  [{ delayed: true, cancelled: '33%', batch: '10' }, 'set --batch 1'],
+])('%j is refused', ([flags, words]) => {
+  expect(parseWorkload(flags).reason).toContain(words);
+});

@@ -5,6 +5,7 @@ import { volumeOf } from '../../../lib/programs/cost/volume.ts';
 import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 import { priceEvents } from '../../bench/simulated-aws/event-rows.ts';
 import { measureLive } from '../../bench/simulated-aws/live-load.ts';
+import { measureReminders } from '../../bench/simulated-aws/reminder-load.ts';
 
 test('the price of single events with auto_express: all agrees with the model', async () => {
   const { workload } = parseWorkload({
@@ -42,3 +43,12 @@ test('the price of a stream with derived bundles agrees with the model', async (
   // Half of what the bundles add.
   expect(Math.abs(ratio - 1)).toBeLessThan(0.055);
 });
+
+test('the price of reminders, a third of them cancelled, agrees with the model', async () => {
+  const load = { perDay: 200_000, cancelledPercent: 33, hasKeys: true, seconds: 60, seed: 1 };
+  const figures = await measureReminders(load);
+
+  expect(Math.abs(figures['dollars/day, estimated'] / figures['dollars/day'] - 1)).toBeLessThan(
+    0.2,
+  );
+}, 120_000);

@@ -1,10 +1,12 @@
 /** The output of `npm run cost`. */
 import { expect, test } from 'vitest';
+import { formatUsd } from '../../../lib/programs/cost/format-number.ts';
 import { peerBills } from '../../../lib/programs/cost/peer-bills.ts';
 import { costReport } from '../../../lib/programs/cost/report.ts';
 import { kinesisBreakEven } from '../../../lib/programs/cost/shortcomings.ts';
 import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
 import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
+import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 import { tracked } from './workloads.ts';
 
 /** Collapses whitespace, so that line wrapping does not matter. */
@@ -20,11 +22,62 @@ test('lists every provider, with the source of its prices', () => {
   }
 });
 
-test('names the cheaper providers', () => {
-  expect(report(1)).toContain('Cheaper for this workload: Kinesis, on demand ($');
-  expect(report(1_024, { messagesPerSecond: 1_024, readEveryMs: 1_000 })).toContain(
-    'For this workload none of the others is cheaper.',
+test('lists each provider once, under a heading that says whether it is cheaper', () => {
+  const { workload } = parseWorkload({});
+  const [, cheaper, others] = report(100, workload).split(/Cheaper for this workload|Not cheaper/);
+
+  for (const { name, usd } of peerBills(workload)) {
+    const isCheaper = usd < varveBill(workload).usd;
+    const times = (text: string) => text.split(`${name} $`).length - 1;
+    expect([times(cheaper), times(others)], name).toEqual(isCheaper ? [1, 0] : [0, 1]);
+  }
+  expect(report(1_024, { messagesPerSecond: 1_024, readEveryMs: 1_000 })).not.toContain('Cheaper');
+});
+
+function openingOf(flags: object): string {
+  const [opening] = costReport(parseWorkload(flags).workload).split('\n\n');
+  return opening.replaceAll(/\s+/g, ' ');
+}
+
+const priceOf = (flags: object) => formatUsd(varveBill(parseWorkload(flags).workload).usd);
+const SINGLES = { batch: '1', size: '256' };
+
+test('opens with the price, the verdict and the setting that saves most', () => {
+  const opening = openingOf(SINGLES);
+
+  expect(opening).toContain(`Varve on S3, DynamoDB and Lambda ${priceOf(SINGLES)} a month`);
+  expect(opening).toContain('A stage sustains this workload');
+  expect(opening).toContain(
+    `${priceOf({ ...SINGLES, 'auto-express': 'all' })} a month with auto_express: all`,
   );
+});
+
+test('a warning takes the place of the verdict, and is not repeated', () => {
+  const flags = { ...SINGLES, 'messages-per-second': '900' };
+  const whole = costReport(parseWorkload(flags).workload);
+
+  expect(openingOf(flags)).toContain('900 publishes a second to one stream exceed');
+  expect(whole).not.toContain('A stage sustains');
+  expect(whole.split('may not sustain')).toHaveLength(2);
+});
+
+test.each([
+  [{ ...SINGLES, 'auto-express': 'all' }, { provisioned: true }, '(--provisioned)'],
+  [{ 'long-poll': true }, { 'long-poll': false }, '(no --long-poll)'],
+  [{ push: true }, { 'push-batch': '100' }, '(--push-batch 100)'],
+  [{}, { 'undelete-days': '1' }, '(--undelete-days 1)'],
+])('for %j, the best setting is %j', (flags, change, words) => {
+  const [, setting] = openingOf(flags).split('saves most: ');
+
+  expect(setting.startsWith(priceOf({ ...flags, ...change })), setting).toBe(true);
+  expect(setting).toContain(words);
+});
+
+test('no setting is advised that exceeds a ceiling, or that saves little', () => {
+  const flags = { ...SINGLES, streams: '32', 'messages-per-second': '9000' };
+
+  expect(openingOf(flags)).not.toContain('auto_express');
+  expect(openingOf({ 'messages-per-second': '0.01', readers: '0' })).toContain('No setting saves');
 });
 
 test('prices the transfer to readers outside AWS', () => {
@@ -33,11 +86,13 @@ test('prices the transfer to readers outside AWS', () => {
   expect(report(1, { readers: 0 })).not.toContain('Readers outside AWS');
 });
 
-test('shows the cost with batching for a workload of single messages', () => {
-  const together = varveBill({ ...tracked(1), batch: 100 }).usd;
+test('prices batches that a publish can carry, except of delayed messages', () => {
+  const together = priceOf({ ...SINGLES, batch: '100' });
 
-  expect(report(1)).toContain(`100 per publish $${together.toFixed(2)}`);
-  expect(report(2)).not.toContain('In batches');
+  expect(openingOf(SINGLES)).toContain(`If producers can batch: ${together} a month with 100 `);
+  expect(openingOf({ batch: '1', size: '64KiB' })).toContain('(--batch 64)');
+  expect(openingOf({ batch: '100' })).not.toContain('can batch');
+  expect(openingOf({ ...SINGLES, delayed: true })).not.toContain('can batch');
 });
 
 test.each([1_000, 60_000])(
