@@ -51,3 +51,10 @@ test('each price of delayed messages is that of its flags', () => {
   for (const [, flags, price] of rows)
     expect(dollars(price), flags).toBe(Math.round(priceOf(`${shared} ${flags}`).monthly));
 });
+
+test('the price of reminders is that of the command above it', () => {
+  const page = readFileSync('docs/delays.md', 'utf8');
+  const [, flags, price] = /npx varve cost (.+?)\n```.+?\*\*\$(\S+) a month/s.exec(page);
+
+  expect(dollars(price)).toBe(Math.round(priceOf(flags.replace(/\\\s+/, '')).monthly));
+});
