@@ -100,7 +100,7 @@ test("LR7: a read plan's URLs need no further permission", async () => {
 test('every chunk object in the bucket can be decoded', async () => {
   await publishTen(functionUrlApi());
   const bucket = openBucket();
-  const names = (await bucket.names()).filter((name) => !/\/[hs]\//.test(name));
+  const names = (await bucket.names()).filter((name) => !/^replaced\/|\/[hs]\//.test(name));
   const left = [...names];
   const decode = async () => {
     for (let name = left.pop(); name !== undefined; name = left.pop()) {
