@@ -150,6 +150,7 @@ export function delayedUnits(published: Workload): Units {
   return sumUnits([
     [acceptanceUnits(workload), volumeOf(published).publishes],
     [cancelHeld, cancellationsOf(published)],
+    [OPERATION_UNITS.removeMarker, cancellationsOf(published)],
     [removalUnits(workload), publishes],
     [WRITE, plans * planWrites * (1 + Math.floor(listedBytes / 1_024))],
     [tailRead, plans * PLAN_CALLS.reads],

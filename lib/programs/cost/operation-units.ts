@@ -192,7 +192,7 @@ export const OPERATION_UNITS = {
   recordUptime: units({ readUnits: 1, writeUnits: 1 }),
   /** Once an hour, in an idle deployment. */
   markerSweep: units({ readUnits: 16 }),
-  /** Dates and then deletes the marker of a resource that was created, changed or deleted. */
+  /** Dates and then deletes the marker of a resource that was created, changed or deleted, or of a cancellation. */
   removeMarker: units({ writeUnits: 2 }),
 } as const satisfies { readonly [operation: string]: Units };
 

@@ -76,11 +76,11 @@ test('the command warns on standard error, and succeeds with its usual fields', 
   expect(stderr).toContain('9,000 delayed messages a second to one stream');
 });
 
-test('a cancelled message pays for a request and a transaction instead of its release', () => {
+test('a cancelled message pays for a request, a transaction and its marker instead of its release', () => {
   const half = { cancelled: '50%' };
   const writes = (flags) => delayedUnits(workloadAt(0.001, flags)).writeUnits;
 
-  expect(writes(half) / (0.001 * SECONDS_PER_MONTH)).toBeCloseTo(1 + 7 / 2 + (1 + 2 + 8) / 2, 1);
+  expect(writes(half) / (0.001 * SECONDS_PER_MONTH)).toBeCloseTo(1 + (7 + 2) / 2 + (1 + 2 + 8) / 2, 1);
   expect(billed('Lambda requests', 200, half)).toBeCloseTo(300, 0);
   expect(releasedWorkload(workloadAt(200, half)).messagesPerSecond).toBe(100);
   expect(varveBill(workloadAt(1, { cancelled: '0%' }))).toEqual(varveBill(workloadAt(1)));
