@@ -26,12 +26,12 @@ export function costReport(workload: Workload): string {
     [summary(own, workload), ...verdict(workload), ...savings(workload)],
     [heading(workload), ...items, `    ${sourceOf(own)}`],
     ...peerSection(
-      'Cheaper for this workload',
+      workload.delayed ? 'Cheaper, but without delays' : 'Cheaper for this workload',
       peers.filter(({ usd }) => usd < own.usd),
       workload,
     ),
     ...peerSection(
-      'Not cheaper',
+      workload.delayed ? 'Not cheaper, even without delays' : 'Not cheaper',
       peers.filter(({ usd }) => usd >= own.usd),
       workload,
     ),
@@ -55,7 +55,9 @@ function warningLines(workload: Workload): readonly string[] {
 function verdict(workload: Workload): readonly string[] {
   const warnings = warningLines(workload);
   if (warnings.length > 0) return warnings;
-  return ['A stage sustains this workload, by its modelled ceilings (docs/capacity.md).'];
+  return [
+    'A stage sustains this workload in a model, if this rate is its peak (docs/capacity.md).',
+  ];
 }
 
 function savings(workload: Workload): readonly string[] {
@@ -97,7 +99,7 @@ function heading(workload: Workload): string {
         ? 'Every message is delayed; those of one publish are due together. '
         : '') +
       (workload.cancelledShare
-        ? `${formatQuantity(100 * workload.cancelledShare)}% are cancelled. `
+        ? `${(100 * workload.cancelledShare).toLocaleString('en')}% are cancelled. `
         : '') +
       (cacheSize ? `Deduplication in a cache of ${cacheSize}. ` : '') +
       `Functions of ${workload.memoryMb} MB. Deleted objects stay ${workload.undeleteDays} days.`,

@@ -9,16 +9,13 @@ import { derivedUsageOf, isExpress, isPacked, varveBill } from './varve-bill.ts'
 import { SECONDS_PER_MONTH, volumeOf } from './volume.ts';
 import type { Workload } from './workload.ts';
 
-const DELAYED_PEERS = 'The bills of the other services are for the same messages without a delay.';
-
 export function shortcomings(workload: Workload, own: Bill): readonly string[] {
   const unpriced = workload.delayed
     ? `storage of messages while they wait, ${workload.cancelledShare === undefined ? 'cancellations (--cancelled), ' : ''}writes for stored offsets and groups`
     : 'writes for stored offsets, groups and delayed messages';
   return [
     ...internetReaders(workload, own),
-    ...singleMessages(workload),
-    ...(workload.delayed ? [DELAYED_PEERS] : publishLatency(workload)),
+    ...(workload.delayed ? [] : [...singleMessages(workload), ...publishLatency(workload)]),
     workload.push
       ? 'The push runner is billed while a target works, unlike an SQS event source mapping. The targets themselves and their retries are not in the bill.'
       : 'Polling adds up to one interval of latency. Long polls and event streams avoid that, but a function is billed while it waits (--long-poll).',
@@ -41,7 +38,7 @@ function internetReaders(workload: Workload, own: Bill): readonly string[] {
 
 /** Reports the volume above which Kinesis is cheaper for unbatched publishes to one stream. */
 function singleMessages(workload: Workload): readonly string[] {
-  const publishes = workload.delayed ? undefined : kinesisBreakEven(workload);
+  const publishes = kinesisBreakEven(workload);
   if (publishes === undefined) return [];
   const millions = (publishes / 1e6).toFixed(1);
   return [

@@ -161,7 +161,7 @@ function readCancelled(flags: Flags, batch: number): Pick<Workload, 'cancelledSh
   const { cancelled: text, delayed } = flags;
   if (text === undefined) return {};
   if (!delayed) throw new FlagError('--cancelled needs --delayed');
-  if (!/^[0-9]{1,2}(\.[0-9]+)?%$/.test(text))
+  if (!/^[0-9]{1,2}(\.[0-9]{1,6})?%$/.test(text))
     throw new FlagError(
       `--cancelled must be a percentage below 100, such as 33%, not ${show(text)}`,
     );

@@ -40,7 +40,7 @@ const ROWS = {
   followedMib: ['`follow()` of large events', { readers: '1' }, '--streams', mebibytes],
   workerMessages: ['One `work()` |', { queue: true, readers: '1', batch: '10' }, '--readers'],
   queueMessages: ['Several `work()`', { queue: true, readers: '100', batch: '100' }, '--streams'],
-  stagePublishes: ['Publishes to a whole stage', { streams: '32' }, '--batch'],
+  stagePublishes: ['Publishes that a whole stage', { streams: '32' }, '--batch'],
   stageMib: ['MiB to pack and collect', { streams: '32' }, 'stages', mebibytes],
   expressPublishes: ['Express publishes', { streams: '32', express: true }, '--batch'],
   expressStreams: ['Streams with an express', { express: true }, 'standard', streamsOf(0.125)],

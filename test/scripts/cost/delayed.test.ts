@@ -1,7 +1,11 @@
 /** `varve cost --delayed`. */
 import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { ceilingWarnings, DELAYED_CEILINGS } from '../../../lib/programs/cost/ceilings.ts';
+import {
+  capacityWarnings,
+  ceilingWarnings,
+  DELAYED_CEILINGS,
+} from '../../../lib/programs/cost/ceilings.ts';
 import { delayedUnits, releasedWorkload } from '../../../lib/programs/cost/delayed-usage.ts';
 import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
 import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
@@ -80,7 +84,10 @@ test('a cancelled message pays for a request, a transaction and its marker inste
   const half = { cancelled: '50%' };
   const writes = (flags) => delayedUnits(workloadAt(0.001, flags)).writeUnits;
 
-  expect(writes(half) / (0.001 * SECONDS_PER_MONTH)).toBeCloseTo(1 + (7 + 2) / 2 + (1 + 2 + 8) / 2, 1);
+  expect(writes(half) / (0.001 * SECONDS_PER_MONTH)).toBeCloseTo(
+    1 + (7 + 2) / 2 + (1 + 2 + 8) / 2,
+    1,
+  );
   expect(billed('Lambda requests', 200, half)).toBeCloseTo(300, 0);
   expect(releasedWorkload(workloadAt(200, half)).messagesPerSecond).toBe(100);
   expect(varveBill(workloadAt(1, { cancelled: '0%' }))).toEqual(varveBill(workloadAt(1)));
@@ -89,8 +96,28 @@ test('a cancelled message pays for a request, a transaction and its marker inste
 test.for([
   [{ cancelled: '33%' }, '--cancelled needs --delayed'],
   [{ delayed: true, cancelled: '0.33' }, 'a percentage below 100, such as 33%, not "0.33"'],
+  [{ delayed: true, cancelled: `99.${'9'.repeat(20)}%` }, 'a percentage below 100'],
   [{ delayed: true, cancelled: '100%' }, 'a percentage below 100'],
   [{ delayed: true, cancelled: '33%', batch: '10' }, 'set --batch 1'],
 ])('%j is refused', ([flags, words]) => {
   expect(parseWorkload(flags).reason).toContain(words);
+});
+
+test('cancellations warn just above their ceiling', () => {
+  const flags = { cancelled: '50%', streams: '32' };
+  const rate = 2 * DELAYED_CEILINGS.stageCancellations;
+
+  expect(ceilingWarnings(workloadAt(rate, flags))).toEqual([]);
+  expect(ceilingWarnings(workloadAt(rate + 2, flags))).toEqual([
+    expect.stringContaining('301 cancellations a second'),
+  ]);
+});
+
+test('messages that may be cancelled are not sent to batches, and the cancelled ones are not pushed', () => {
+  const flags = { cancelled: '50%', push: true, readers: '2' };
+  const warnings = capacityWarnings(workloadAt(1_160, { ...flags, 'idempotency-keys': true }));
+
+  expect(warnings.filter((text) => text.includes('delayed'))).toHaveLength(3);
+  expect(warnings.join()).not.toContain('(--batch)');
+  expect(capacityWarnings(workloadAt(200, flags))).toEqual([]);
 });

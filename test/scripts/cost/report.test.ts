@@ -65,6 +65,9 @@ test.each([
   [{ ...SINGLES, 'auto-express': 'all' }, { provisioned: true }, '(--provisioned)'],
   [{ 'long-poll': true }, { 'long-poll': false }, '(no --long-poll)'],
   [{ push: true }, { 'push-batch': '100' }, '(--push-batch 100)'],
+  [{ batch: '1', size: '3500' }, { express: true }, '(--express)'],
+  [{ 'read-every': '100ms', readers: '50' }, { 'read-every': '1s' }, '(--read-every 1s)'],
+  [{ ...SINGLES, provisioned: true }, { 'auto-express': 'all' }, 'more table_write_units'],
   [{}, { 'undelete-days': '1' }, '(--undelete-days 1)'],
 ])('for %j, the best setting is %j', (flags, change, words) => {
   const [, setting] = openingOf(flags).split('saves most: ');
@@ -75,8 +78,10 @@ test.each([
 
 test('no setting is advised that exceeds a ceiling, or that saves little', () => {
   const flags = { ...SINGLES, streams: '32', 'messages-per-second': '9000' };
+  const packed = { 'messages-per-second': '700', size: '64KiB', batch: '1', streams: '1000' };
 
-  expect(openingOf(flags)).not.toContain('auto_express');
+  expect(openingOf(flags)).not.toContain('express');
+  expect(openingOf({ ...packed, provisioned: true })).not.toContain('can batch');
   expect(openingOf({ 'messages-per-second': '0.01', readers: '0' })).toContain('No setting saves');
 });
 
@@ -91,6 +96,7 @@ test('prices batches that a publish can carry, except of delayed messages', () =
 
   expect(openingOf(SINGLES)).toContain(`If producers can batch: ${together} a month with 100 `);
   expect(openingOf({ batch: '1', size: '64KiB' })).toContain('(--batch 64)');
+  expect(openingOf({ batch: '1', deduplication: '1000' })).toContain('(--batch 99)');
   expect(openingOf({ batch: '100' })).not.toContain('can batch');
   expect(openingOf({ ...SINGLES, delayed: true })).not.toContain('can batch');
 });
@@ -125,4 +131,11 @@ test.each([
   [{ messagesPerSecond: 100, messageBytes: 20_000 }, false],
 ])('with %j, the note on derived bundles is %s', (change, isNoted) => {
   expect(report(1, change).includes('derived')).toBe(isNoted);
+});
+
+test('no service is compared with delayed messages as if it had delays', () => {
+  const text = report(1, { delayed: true });
+
+  expect(text).toContain('Cheaper, but without delays');
+  expect(text).not.toMatch(/Cheaper for this workload|is cheaper above/);
 });
