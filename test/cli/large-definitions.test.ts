@@ -35,8 +35,8 @@ test('a variable in JSON gets its line and field, except in the message of a sch
 
 test.for([
   [
-    '{"queues":[{"n":12345678901234567890,"f":1.0,"t":"1.0","push":{}}]}',
-    '"n":12345678901234567890,"f":1.0,"t":"1.0"',
+    '{"queues":[{"n":12345678901234567890,"f":1.5,"t":"1.0","push":{}}]}',
+    '"n":12345678901234567890,"f":1.5,"t":"1.0"',
   ],
   ['{"queues":[{"dead_letter_routing_key":1.10,"push":{}}]}', '"dead_letter_routing_key":"1.10"'],
   ['{"queues":[{name: q, push: {}}]}', '"name":"q"'],
@@ -44,4 +44,15 @@ test.for([
   expect(await definitionsJson(Buffer.from(text), 'f.json', { edit: withoutTargets })).toBe(
     `{"queues":[{${kept}}]}`,
   );
+});
+
+test('without its push targets, a filter of 1.0 is stored as 1 with a warning, as earlier versions did', async () => {
+  const text = '{"groups":[{"filter":{"version":1.0}}]}';
+  const warnings: string[] = [];
+  const options = { edit: withoutTargets, warn: (message) => warnings.push(message) };
+
+  expect(await definitionsJson(Buffer.from(text), 'f.json', options)).toBe(
+    text.replace('1.0', '1'),
+  );
+  expect(warnings).toEqual([expect.stringContaining('1.0')]);
 });

@@ -41,9 +41,12 @@ function* stringsIn(text: string): Generator<PlacedString> {
   }
 }
 
-/** Keeps the digits of numbers. Undefined if only the YAML reader accepts the text. */
+/** Keeps the digits of large integers. Undefined if the YAML reader must take the text. */
 export function editedJson(text: string, edit: (document: unknown) => unknown): string | undefined {
   if (UNQUOTED_KEY.test(text)) return undefined;
+  // That reader stores 1.0 as 1, with a warning. Other digits would change a filter that it has applied.
+  for (const [token] of text.matchAll(TOKEN))
+    if (isRespelled(token) && !/^-?[1-9]\d*$/.test(token)) return undefined;
   // Node 20 has no `JSON.rawJSON`.
   const mark = randomUUID();
   const marked = text.replace(TOKEN, (token) => (isRespelled(token) ? `"${mark}${token}"` : token));
