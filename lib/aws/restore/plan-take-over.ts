@@ -2,7 +2,7 @@
 import type { UptimeRecord } from '../../core/uptime.ts';
 import { ReplacedTable, StoreError } from '../../ports/store-error.ts';
 import { loadUptimeRecord } from '../maintenance/uptime-item.ts';
-import type { Table } from '../shared/table.ts';
+import { isMissingTable, type Table } from '../shared/table.ts';
 import { loadHolder } from './bucket-claim.ts';
 import type { NamedTable } from './guard-replaced.ts';
 import {
@@ -104,7 +104,7 @@ export async function planTakeOver(
     (await judgeWithoutOriginals(context, { ...plan, known }, request)) ??
     (await findOwners(context, plan, request));
   const holder = decision.kind === 'replace' ? await loadHolder(context, standing) : undefined;
-  const inUse = await judgeHolder(context, holder);
+  const inUse = await judgeHolder(context, holder, request.replaces);
   // A name that was refused may be a mistake, so it is kept only if the table knows no original.
   const named = originals.map((one) => ({ name: one, bucket: ownBucket }));
   return { ...plan, decision: inUse ?? decision, pending: known.length > 0 ? known : named };
@@ -170,10 +170,11 @@ async function judgeWithoutOriginals(
   );
 }
 
-/** Refuses only if the holder of the bucket's claim is seen to serve from it: the loss of a claim stops no table. */
+/** Refuses if the holder of the bucket's claim may serve from it. A missing table counts as deleted, since it loses only the claim. */
 export async function judgeHolder(
   { name, bucket, tableNamed, nowMs }: TakeOverContext,
   holder: string | undefined,
+  replaces: readonly string[] = [],
 ): Promise<Refusal | undefined> {
   if (holder === undefined || holder === name) return undefined;
   const table = tableNamed(holder);
@@ -182,7 +183,10 @@ export async function judgeHolder(
     return judgeUptime(holder, await loadUptimeRecord(table), nowMs());
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
-    return undefined;
+    if (isMissingTable(error) || replaces.includes(holder)) return undefined;
+    return refused(
+      `cannot read table ${holder} (${error.message}), which has claimed the bucket; if it no longer serves, add --replaces ${holder} and repeat the command`,
+    );
   }
 }
 

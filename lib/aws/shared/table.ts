@@ -3,6 +3,7 @@
  * expressions, `#x` means attribute `x` unless `names` maps it. Failures throw StoreError, with
  * `sideEffects: 'none'` only if nothing was or will be written.
  */
+import { asFields } from '../../wire/fields.ts';
 
 export type Attribute =
   | { readonly S: string }
@@ -128,4 +129,8 @@ export interface Table {
   transact(steps: readonly TransactionStep[], token: string): Promise<TransactionResult>;
   /** Unconditional. Ignores missing items. */
   deleteMany(keys: readonly ItemKey[]): Promise<void>;
+}
+
+export function isMissingTable(error: unknown): boolean {
+  return asFields(asFields(error)['cause'])['name'] === 'ResourceNotFoundException';
 }

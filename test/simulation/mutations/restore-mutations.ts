@@ -100,7 +100,7 @@ export const RESTORE_MUTATIONS: readonly Mutation[] = [
   }),
   cloning('claim-from-serving', 'takes the claim of a clone that serves', {
     file: 'take-over.ts',
-    find: 'isOriginal || (await judgeHolder(context, holder))',
-    replace: 'isOriginal',
+    find: ' || (await judgeHolder(context, holder))',
+    replace: '',
   }),
 ];

@@ -96,20 +96,12 @@ async function repair(stage: ClaimStage, process: Process, name: string): Promis
       decodeUptime(storedIn(world, one, UPTIME_KEY).d.S).seenMs + IDLE_MS,
     ]),
   );
-  function tableNamed(other: string) {
-    const table = tableIn(process.table, other);
-    const unseen = (error: unknown): never => {
-      stage.inUse.delete(other);
-      throw error;
-    };
-    return { ...table, get: (key) => table.get(key).catch(unseen) };
-  }
   const context = {
     name,
     bucket: BUCKET,
     table: tableIn(process.table, name),
     objects: process.objects,
-    tableNamed,
+    tableNamed: (other: string) => tableIn(process.table, other),
     nowMs: () => process.clock.nowMs(),
   };
   try {
