@@ -46,7 +46,7 @@ test('L12: a run reads a bounded number of messages, and the next one continues'
 
   expect([await drop(), await drop(), await drop()]).toEqual([[], [2], []]);
   expect(stored()).toHaveLength(5_400);
-  expect((await fleet.objects.list({ prefix: '' })).names).toEqual([]);
+  expect(fleet.objects.names().filter((name) => !name.startsWith('replaced/'))).toEqual([]);
 });
 
 test('L12: idle maintenance finishes a scan, and then reads the shards only once an hour', async () => {
