@@ -27,6 +27,13 @@ PUBLISHER = "press-1"
 CONSUMER = "audit"
 CONSUMER_OPTIONS = ("commit", "generation", "track", "from_default")
 DELAYS = {"delay", "delay_ms", "deliver_at"}
+DELAY_OWNERS = ("queue", "stream", "exchange", "super_stream")
+SELECTION_TIMES = {
+    "accepted_from": "2020-01-01T00:00:00Z",
+    "accepted_until": "2120-01-01T00:00:00Z",
+    "due_from": "2020-01-01T00:00:00Z",
+    "due_until": "2120-01-01T00:00:00Z",
+}
 PUBLISHER_OPTIONS = {"publisher", "publishing_id", "epoch", "copied", "keep_duplicates"}
 NUMERIC_PARAMETERS = {"limit", "max_bytes", "wait", "commit", "generation", "start_after", "from", "delay_ms", "publishing_id", "epoch", "skip_through"}
 NAME_BYTES_MAX = 255
@@ -482,14 +489,11 @@ def keep_together(case):
         case operation if operation == f"POST {EXCHANGE_PATH}/bindings":
             # One that is there, bound as a topic exchange takes it.
             case.body |= {"destination_type": "stream", "destination": STREAMS[0]}
-        case "GET /v1/delayed":
-            # Of a stream or of an exchange, behind an id.
-            if "queue" in case.query:
-                case.query.pop("stream", None)
-            if {"stream", "queue"} & set(case.query):
-                case.query.pop("exchange", None)
-            if "start_after" in case.query:
-                case.query["start_after"] = "00"
+        case "GET /v1/delayed" | "GET /v1/delayed-selection":
+            align_selection(case.query)
+        case "POST /v1/delayed-selection/cancel":
+            align_selection(case.body)
+            align_cancellation(case.body)
         case "POST /v1/streams/{stream}/trim":
             # At most the next offset of the stream, which a schema cannot know.
             case.body["before"] = 0
@@ -522,6 +526,25 @@ def settle_what_is_claimed(case, claim):
     for member, value in (("offsets", [offset]), ("through", offset)):
         if member in settled:
             settled[member] = value
+
+
+def align_selection(selection):
+    """A selection has one owner at most, and ranges that end after they start. Ids and cursors come from responses."""
+    owners = [owner for owner in DELAY_OWNERS if owner in selection]
+    for owner in owners[1:]:
+        del selection[owner]
+    selection.pop("cursor", None)
+    for name, value in (SELECTION_TIMES | {"start_after": "00", "end_before": "ff"}).items():
+        if name in selection:
+            selection[name] = value
+
+
+def align_cancellation(body):
+    """It needs an owner, and either `all` or a range. A stream is a known one, with a message to cancel."""
+    body["all"] = not SELECTION_TIMES.keys() & body.keys()
+    if "stream" in body or not body.keys() & DELAY_OWNERS:
+        body["stream"] = STREAMS[0]
+        ask("POST", f"/v1/streams/{STREAMS[0]}/messages?create=true&delay=1h", b"a reminder")
 
 
 def drop_delays(case):
