@@ -130,6 +130,7 @@ async function measureSimulated({ only, json, quick }: Wanted): Promise<void> {
     tell,
     progress,
   });
+  requireResults(results, only, 'without');
   if (json !== undefined) await saveReport(json, { ...run, results });
 }
 
@@ -173,6 +174,14 @@ async function measure(values: Wanted & { peers: boolean; baseline?: string }): 
     if (values.json !== undefined) await saveReport(values.json, { ...run, results });
     await rm(folder, { recursive: true, force: true });
   }
+  requireResults(results, values.only, 'with');
+}
+
+function requireResults(results: readonly Result[], only: string, other: 'with' | 'without'): void {
+  if (results.some(({ missing }) => missing === undefined)) return;
+  throw new Error(
+    `--only '${only}' measured nothing; check the words, or try ${other} --simulate-aws`,
+  );
 }
 
 /** Rows that start their own processes and have no peers. */
