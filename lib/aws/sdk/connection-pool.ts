@@ -3,6 +3,7 @@ import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Clock } from '../../ports/clock.ts';
+import { limitSendBuffers } from '../../process/send-buffers.ts';
 import { asFields } from '../../wire/fields.ts';
 
 /** More than the concurrent requests of one process: with the SDK's default of 50, 64 would queue. */
@@ -35,6 +36,7 @@ export function createConnectionPool(clock: Pick<Clock, 'nowMs'>): ConnectionPoo
   const agents = { httpAgent: new HttpAgent(options), httpsAgent };
   const freedMs = new WeakMap<object, number>();
   for (const agent of Object.values(agents)) {
+    limitSendBuffers(agent);
     agent.on('free', (socket: object) => freedMs.set(socket, clock.nowMs()));
   }
   function discardIdle(idleMsMax: number): void {

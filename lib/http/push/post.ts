@@ -15,6 +15,7 @@ import { Agent as HttpsAgent } from 'node:https';
 import { connect, isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { CallResult } from '../../core/push/target.ts';
+import { limitSendBuffers } from '../../process/send-buffers.ts';
 import { asFields } from '../../wire/fields.ts';
 import { REPORT_PATTERN } from './failure-report.ts';
 import type { Payload } from './payloads.ts';
@@ -100,6 +101,7 @@ export function createPost(options: PoolOptions): (post: Post) => Promise<Outcom
 function createAgent(protocol: 'http:' | 'https:', options: PoolOptions): HttpAgent {
   const settings = { keepAlive: true, timeout: options.idleMsMax };
   const agent = protocol === 'https:' ? new HttpsAgent(settings) : new HttpAgent(settings);
+  limitSendBuffers(agent);
   const secure = agent.createConnection.bind(agent);
   async function open(target: ClientRequestArgs): Promise<Duplex> {
     const host = target.host ?? '';
