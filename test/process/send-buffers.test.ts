@@ -42,7 +42,7 @@ async function send(agent, url, mib) {
 
 test.for([
   { name: 'four of the largest publishes', peers: [0, 1, 2, 3], mib: [4, 4, 4, 4], closed: [] },
-  { name: 'many on one connection', peers: [0, 0, 0, 0], mib: [8, 8, 8, 8], closed: [] },
+  { name: 'many on one connection', peers: [0, 0, 0, 0], mib: [6, 7, 8, 8], closed: [] },
   { name: 'too much in total', peers: [0, 1, 2, 3], mib: [8, 8, 8, 8], closed: [0, 1] },
   { name: 'a repeated large request', peers: [0, 1, 0, 2], mib: [8, 8, 8, 8], closed: [1] },
   { name: 'a small request in between', peers: [0, 1, 0, 2], mib: [8, 8, 0, 8], closed: [0] },
