@@ -21,7 +21,8 @@ export function limitSendBuffers(agent: Agent): void {
     dispose(_bytes, socket, reason) {
       if (reason !== 'evict') return;
       retired.add(socket);
-      if (isIdle(agent, socket)) socket.destroy();
+      // Without the event, the agent could give it to a request before it has closed.
+      if (isIdle(agent, socket)) socket.destroy().emit('agentRemove');
     },
   });
   // The agent's own listener would give the connection to a waiting request.

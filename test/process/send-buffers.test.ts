@@ -1,6 +1,7 @@
 /** Which connections a pool closes after large requests. The benchmarks measure the memory that this saves. */
 import { once } from 'node:events';
 import { Agent, createServer, request } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
 import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { createConnectionPool } from '../../lib/aws/sdk/connection-pool.ts';
@@ -16,9 +17,13 @@ async function startPeer(beforeResponse = async () => {}) {
     await beforeResponse();
     outgoing.end();
   });
+  return `http://${await listen(server)}`;
+}
+
+async function listen(server) {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
-  return `http://127.0.0.1:${server.address().port}`;
+  return `127.0.0.1:${server.address().port}`;
 }
 
 /** Each peer gets its own connection. */
@@ -88,6 +93,18 @@ test('DR11: requests that wait for a connection get a new one', async () => {
   expect(sockets.map(({ destroyed }) => destroyed)).toEqual([true, true, false]);
 });
 
+test('DR11: no request gets a connection that has just been closed', async () => {
+  const agent = limitedAgent();
+  const [first, second] = await startPeers(2);
+  await Promise.all([send(agent, first, 0), send(agent, first, 0)]);
+  const closed = await send(agent, first, 12);
+  const next = new Promise((resolve) => agent.once('free', () => resolve(send(agent, first, 0))));
+
+  const [socket] = await Promise.all([next, send(agent, second, 12)]);
+
+  expect([closed.destroyed, socket.destroyed]).toEqual([true, false]);
+});
+
 test('DR11: a closed connection no longer counts', async () => {
   const agent = limitedAgent();
   const [first, second] = await startPeers(2);
@@ -99,10 +116,19 @@ test('DR11: a closed connection no longer counts', async () => {
   expect(kept.destroyed).toBe(false);
 });
 
-test('DR11: the limit applies to connections to AWS', async () => {
-  const { httpAgent } = createConnectionPool({ nowMs: () => 0 }).agents;
+test('DR11: the limit applies to TLS connections to AWS', async () => {
+  const { httpsAgent } = createConnectionPool({ nowMs: () => 0 }).agents;
+  // A pre-shared key needs no certificate.
+  const psk = Buffer.alloc(32, 1);
+  httpsAgent.options.pskCallback = () => ({ psk, identity: 'test' });
+  httpsAgent.options.checkServerIdentity = () => undefined;
+  const server = createTlsServer({ pskCallback: () => psk }, (incoming, outgoing) =>
+    incoming.resume().on('end', () => outgoing.end()),
+  );
+  const url = `https://${await listen(server)}`;
 
-  expect((await send(httpAgent, await startPeer(), 21)).destroyed).toBe(true);
+  expect((await send(httpsAgent, url, 4)).destroyed).toBe(false);
+  expect((await send(httpsAgent, url, 21)).destroyed).toBe(true);
 });
 
 test('DR11: the limit applies to connections to push targets', async () => {
