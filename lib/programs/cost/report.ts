@@ -26,12 +26,12 @@ export function costReport(workload: Workload): string {
     [summary(own, workload), ...verdict(workload), ...savings(workload)],
     [heading(workload), ...items, `    ${sourceOf(own)}`],
     ...peerSection(
-      workload.delayed ? 'Cheaper, but without delays' : 'Cheaper for this workload',
+      workload.delayed ? 'Cheaper, but without long delays' : 'Cheaper for this workload',
       peers.filter(({ usd }) => usd < own.usd),
       workload,
     ),
     ...peerSection(
-      workload.delayed ? 'Not cheaper, even without delays' : 'Not cheaper',
+      workload.delayed ? 'Not cheaper, even without long delays' : 'Not cheaper',
       peers.filter(({ usd }) => usd >= own.usd),
       workload,
     ),

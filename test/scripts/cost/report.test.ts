@@ -136,6 +136,6 @@ test.each([
 test('no service is compared with delayed messages as if it had delays', () => {
   const text = report(1, { delayed: true });
 
-  expect(text).toContain('Cheaper, but without delays');
+  expect(text).toContain('Cheaper, but without long delays');
   expect(text).not.toMatch(/Cheaper for this workload|is cheaper above/);
 });
