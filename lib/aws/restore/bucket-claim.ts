@@ -6,7 +6,7 @@ import { bucketClaimName } from '../../format/object-key.ts';
 import { decoded } from '../../ports/store-error.ts';
 import type { Objects } from '../shared/objects.ts';
 import { loadSuccession } from './replacement-record.ts';
-import { belongsElsewhere, familyOf, recordedBucket, type Standing } from './table-standing.ts';
+import { bucketElsewhere, familyOf, type Standing } from './table-standing.ts';
 
 /** The builds that can use an earlier layout would list the claim as an orphan. */
 const CLAIM_LAYOUT = 11;
@@ -62,8 +62,7 @@ export async function moveClaim(claimant: Claimant, standing: Standing): Promise
 export function describeHolder(claimant: Claimant, standing: Standing, holder: string): string {
   const { name, bucket } = claimant;
   const object = `s3://${bucket}/${claimName(claimant, standing)}`;
-  const refusal = belongsElsewhere(standing, claimant)
-    ? `of the bucket ${recordedBucket(standing)} writes and deletes no objects`
-    : 'deletes no objects';
+  const own = bucketElsewhere(standing, claimant);
+  const refusal = own ? `of the bucket ${own} writes and deletes no objects` : 'deletes no objects';
   return `table ${name} ${refusal}, because table ${holder} has claimed the bucket ${bucket}; check the names of both. If ${name} is to serve from it instead, stop ${holder}, wait ten minutes, and run aws s3 rm ${object}`;
 }
