@@ -15,6 +15,7 @@ const RELEASES = {
   '0.6.0': { format: 15, layout: 11 },
   '0.7.0': { format: 15, layout: 11 },
   '0.8.0': { format: 15, layout: 12 },
+  '0.9.0': { format: 15, layout: 12 },
 };
 
 const read = (name) => readFileSync(new URL(`../../${name}`, import.meta.url), 'utf8');
