@@ -1,7 +1,9 @@
 /** Keeps a rollback from tightening a setting that removes messages, because nobody chose to remove them (SPEC CDK3). */
 
 import type { ImportResult } from '../client/connect.ts';
-import { parseDuration } from '../core/log/duration.ts';
+import { GROUP_FIELDS } from '../core/groups/parse-group.ts';
+import { STREAM_FIELDS } from '../core/log/settings.ts';
+import { type RemovingTable, tightenedFields } from '../core/log/tightening.ts';
 import {
   compilePolicies,
   type PolicyMatcher,
@@ -10,6 +12,7 @@ import {
   type ResourceKind,
   settingName,
 } from '../core/policies/policy.ts';
+import { QUEUE_FIELDS } from '../core/queues/queue-settings.ts';
 import { asFields } from '../wire/fields.ts';
 import {
   type Changes,
@@ -23,19 +26,12 @@ import {
 /** Receives each entry of which the rollback leaves these settings as they are. */
 export type KeptReporter = (kept: { section: string; name: unknown; fields: string[] }) => void;
 
-/** For each setting that removes messages, a rank that is higher for a value that keeps more. */
-const RANKS: Readonly<Record<string, (value: unknown) => number>> = {
-  max_age: amountOf,
-  max_length: amountOf,
-  max_length_bytes: amountOf,
-  message_ttl: amountOf,
-  expires: amountOf,
-  delivery_limit: amountOf,
-  inactive_after: amountOf,
-  overflow: (value) => Number((value ?? 'drop-head') !== 'drop-head'),
-  limits_apply_to: (value) => Number(value === 'waiting'),
-  allow_drop_past_committed: (value) => Number(value !== true),
-  retain_retries: (value) => Number(value === true),
+const SETTINGS_BY_SECTION: Readonly<Record<string, RemovingTable>> = {
+  streams: STREAM_FIELDS,
+  super_streams: STREAM_FIELDS,
+  queues: QUEUE_FIELDS,
+  groups: GROUP_FIELDS,
+  policies: { ...STREAM_FIELDS, ...QUEUE_FIELDS },
 };
 
 const POLICY_SECTIONS: readonly string[] = ['policies', 'operator_policies'];
@@ -51,9 +47,11 @@ export function withoutTightening(
     const restore = (entry: Fields): Fields | Fields[] => {
       if (POLICY_SECTIONS.includes(section)) return policies.restore(section, entry);
       const live = existing.get(nameOf(entry));
-      const fields = live ? tightenedFields(live, entry) : [];
-      if (fields.length > 0) report({ section, name: entry['name'], fields });
-      return withValuesOf(live ?? {}, fields, entry);
+      if (live === undefined) return entry;
+      const fields = tightenedIn(section, live, entry);
+      if (section === 'queues') fields.push(...policies.overriddenBy(live, entry));
+      if (fields.length > 0) report({ section, name: entry['name'], fields: [...new Set(fields)] });
+      return withValuesOf(withImplied(live), fields, entry);
     };
     return [section, positions.map((entries) => entries.flatMap(restore))];
   });
@@ -64,7 +62,7 @@ export function withoutTightening(
 export function mayTighten({ changes }: ImportResult, report: KeptReporter): boolean {
   const tightening = changes.flatMap(({ section, name, before, after }) => {
     if (POLICY_SECTIONS.includes(section)) return { section, name, fields: ['definition'] };
-    const fields = before ? tightenedFields(before, after) : [];
+    const fields = before ? tightenedIn(section, before, after) : [];
     return fields.length > 0 ? { section, name, fields } : [];
   });
   for (const kept of tightening) report(kept);
@@ -75,6 +73,7 @@ export function mayTighten({ changes }: ImportResult, report: KeptReporter): boo
 class PolicyRollback {
   readonly #resources: readonly (readonly [ResourceKind, string])[];
   readonly #report: KeptReporter;
+  readonly #liveMatcher: PolicyMatcher;
   #policies: Sections;
 
   constructor(stage: Sections, report: KeptReporter) {
@@ -85,6 +84,7 @@ class PolicyRollback {
       ...queues.map((queue) => [queueKind(queue), `${queue['name']}`] as const),
     ];
     this.#report = report;
+    this.#liveMatcher = matcherOf(stage);
     this.#policies = stage;
   }
 
@@ -93,7 +93,7 @@ class PolicyRollback {
     const { name } = entry;
     const all = this.#policies[section] ?? [];
     const live = all.find((one) => one['name'] === name);
-    const kept = live ? tightenedFields(definitionOf(live), definitionOf(entry)) : [];
+    const kept = live ? tightenedIn('policies', definitionOf(live), definitionOf(entry)) : [];
     const definition = withValuesOf(definitionOf(live ?? {}), kept, definitionOf(entry));
     const restored = kept.length > 0 ? { ...entry, definition } : entry;
     const next = { ...this.#policies, [section]: [...all.filter((one) => one !== live), restored] };
@@ -105,12 +105,24 @@ class PolicyRollback {
     return [restored];
   }
 
+  /** The settings by which a restored queue would override its policy, or get a stricter one. */
+  overriddenBy(live: Fields, restored: Fields): string[] {
+    const policyOf = (queue: Fields): Fields =>
+      valuesOf(this.#liveMatcher(queueKind(queue), `${queue['name']}`));
+    const policy = policyOf(live);
+    const overriding = tightenedIn('queues', { ...policy, ...live }, restored).filter(
+      (field) => restored[field] !== undefined,
+    );
+    const isStricter = tightenedIn('queues', policy, policyOf(restored)).length > 0;
+    return isStricter ? [...overriding, 'count_deliveries'] : overriding;
+  }
+
   /** Another pattern, kind or priority can give a limit to further resources. */
   #tightenedBy(next: Sections): string[] {
     const before = matcherOf(this.#policies);
     const after = matcherOf(next);
     return this.#resources.flatMap((resource) =>
-      tightenedFields(valuesOf(before(...resource)), valuesOf(after(...resource))),
+      tightenedIn('policies', valuesOf(before(...resource)), valuesOf(after(...resource))),
     );
   }
 }
@@ -133,29 +145,21 @@ function definitionOf({ definition = {} }: Fields): Fields {
   return Object.fromEntries(entries.map(([key, value]) => [settingName(key), value]));
 }
 
-function tightenedFields(live: Fields, restored: Fields): string[] {
-  return Object.entries(RANKS)
-    .filter(([field, rank]) => rank(effective(restored, field)) < rank(effective(live, field)))
-    .map(([field]) => field);
+function tightenedIn(section: string, live: Fields, restored: Fields): string[] {
+  const change = { from: withImplied(live), to: withImplied(restored) };
+  return tightenedFields(SETTINGS_BY_SECTION[section] ?? {}, change);
 }
 
 /** Stream order and a hold imply `retain_retries`. */
-function effective(entry: Fields, field: string): unknown {
+function withImplied(entry: Fields): Fields {
   const isImplied = entry['ordering'] === 'stream' || entry['on_failure'] === 'hold';
-  return field === 'retain_retries' && isImplied ? true : entry[field];
+  return isImplied ? { ...entry, retain_retries: true } : entry;
 }
 
 function withValuesOf(live: Fields, fields: readonly string[], entry: Fields): Fields {
   const values = Object.entries({
     ...entry,
-    ...Object.fromEntries(fields.map((field) => [field, effective(live, field)])),
+    ...Object.fromEntries(fields.map((field) => [field, live[field]])),
   });
   return Object.fromEntries(values.filter(([, value]) => value !== undefined));
-}
-
-/** A count or a duration. A token of CloudFormation gives a number as text. */
-function amountOf(value: unknown): number {
-  if (value === undefined || value === null) return Number.POSITIVE_INFINITY;
-  const parsed = parseDuration(String(value));
-  return parsed.kind === 'ok' ? parsed.ms : Number(value);
 }

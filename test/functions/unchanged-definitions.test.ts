@@ -233,6 +233,12 @@ test.for([
   ['streams', { max_age: '7D' }, {}],
   ['streams', { max_age: '36h', max_length_bytes: 5 }, { max_age: '2D', max_length_bytes: 10 }],
   ['streams', { allow_drop_past_committed: true }, {}],
+  ['streams', { delete_after: '1D' }, { delete_after: '90D' }],
+  ['streams', { delete_after: '1D' }, {}],
+  ['queues', {}, { dead_letter_queue: 'dead' }],
+  ['groups', {}, { dead_letter_queue: 'dead' }],
+  ['groups', { max_delays: 1 }, { max_attempts: 9 }],
+  ['groups', { fairness: 'key' }, { ordering: 'key', on_failure: 'hold', retain_retries: true }],
   ['queues', { max_length: 0, message_ttl: 5_000 }, { max_length: 9, message_ttl: '1m' }],
   ['queues', { expires: '1h', delivery_limit: 1 }, { delivery_limit: 2 }],
   ['queues', {}, { overflow: 'reject-publish', limits_apply_to: 'waiting' }],
@@ -255,7 +261,7 @@ test.for([
   expect(restored[section][0]).toEqual({ ...deployed[section][0], [other]: undefined });
 });
 
-test('CDK3: a rollback of a hold keeps the messages that waited behind it from retention', async () => {
+test('CDK3: a rollback of stream order keeps the messages that waited for it from retention', async () => {
   await using stack = createStack();
   const of = (fields) => ({
     streams: [{ name: 's' }],
@@ -263,9 +269,62 @@ test('CDK3: a rollback of a hold keeps the messages that waited behind it from r
   });
   await stack.create(of());
 
-  const { restored } = await rolledBack(stack, of(), of({ on_failure: 'hold' }));
+  const { restored } = await rolledBack(stack, of(), of({ ordering: 'stream' }));
 
   expect(restored.groups).toEqual(of({ retain_retries: true }).groups);
+});
+
+test.for([
+  [{ dead_letter_exchange: 'x' }, { dead_letter_queue: 'dead' }],
+  [{ on_failure: 'hold' }, { dead_letter_queue: 'dead' }],
+  [{ dead_letter_queue: 'dead', retain_retries: true }, { on_failure: 'hold' }],
+  [{}, { max_attempts: 2 }],
+])(
+  'CDK3: a rollback of a group returns to %j from %j, which removes nothing',
+  async ([earlier, failed]) => {
+    await using stack = createStack();
+    const of = (fields) => ({
+      streams: [{ name: 's' }],
+      groups: [{ stream: 's', name: 'g', ordering: 'key', ...fields }],
+    });
+    await stack.create(of(earlier));
+    const before = await stack.exported();
+
+    expect((await rolledBack(stack, of(earlier), of(failed))).restored).toEqual(before);
+  },
+);
+
+test.for([
+  ['^chat-', '90D'],
+  ['^chat-tmp-', '1D'],
+])('CDK3: a rollback keeps a policy for %s with a delete-after of %s', async (failed) => {
+  await using stack = createStack();
+  const of = (pattern, after) => ({
+    streams: [{ name: 'chat-1' }],
+    policies: [{ name: 'chats', pattern, definition: { delete_after: after } }],
+  });
+  await stack.create(of('^chat-', '1D'));
+
+  const { deployed, restored } = await rolledBack(stack, of('^chat-', '1D'), of(...failed));
+
+  expect(restored).toEqual(deployed);
+  expect(logged('rollback_kept')).toMatchObject([{ fields: ['delete_after'] }]);
+});
+
+test.for([
+  [{ overflow: 'drop-head' }, { definition: { overflow: 'reject-publish' } }],
+  [{ count_deliveries: true }, { apply_to: 'quorum_queues', definition: { max_length: 1 } }],
+])('CDK3: a rollback does not return a queue to %j under the policy %j', async ([own, policy]) => {
+  await using stack = createStack();
+  const of = (fields) => ({
+    queues: [{ name: 'q', ...fields }],
+    policies: [{ name: 'p', pattern: 'q', ...policy }],
+  });
+  await stack.create(of(own));
+
+  const { deployed, restored } = await rolledBack(stack, of(own), of());
+
+  expect(restored).toEqual(deployed);
 });
 
 test.for(['policies', 'operator_policies'])(

@@ -14,7 +14,7 @@ import { parseFilter, parseMatch } from '../filter/parse-filter.ts';
 import { LAYOUT_OF } from '../layout-features.ts';
 import { formatDuration } from '../log/duration.ts';
 import { withoutAliases } from '../log/field-aliases.ts';
-import type { Field, Fields, FieldTable, RejectedSetting, ValuesOf } from '../log/field-table.ts';
+import type { Fields, FieldTable, RejectedSetting, ValuesOf } from '../log/field-table.ts';
 import {
   compareFields,
   customType,
@@ -31,6 +31,7 @@ import {
   tryParse,
   withDefaults,
 } from '../log/field-table.ts';
+import type { RemovingField } from '../log/tightening.ts';
 import {
   BACK_OFF_DEFAULT,
   type BackOff,
@@ -82,9 +83,14 @@ export const JITTER = { field: 'backoff.jitter', layout: LAYOUT_OF.jitter };
 
 const STREAM_ORDER = { field: 'ordering', layout: LAYOUT_OF.streamOrder };
 
-interface GroupField extends Field {
+interface GroupField extends RemovingField {
   /** The table layout that any value but the default needs (PROTOCOL R27). */
   readonly layout: number;
+}
+
+/** A hold and a dead-letter destination exclude each other, and either keeps dead messages. */
+function keepsDeadMessages(settings: Fields): boolean {
+  return settings['on_failure'] === 'hold' || typeof settings['dead_letter_exchange'] === 'string';
 }
 
 export const GROUP_FIELDS = {
@@ -92,6 +98,7 @@ export const GROUP_FIELDS = {
     layout: LAYOUT_OF.basics,
     type: enumType(GROUP_MODES),
     default: 'shared',
+    removesIf: 'never',
     description:
       '`shared`: all members receive messages. `single_active`: only the longest-standing member does.',
   },
@@ -99,6 +106,7 @@ export const GROUP_FIELDS = {
     layout: LAYOUT_OF.basics,
     type: enumType(ORDERINGS),
     default: 'none',
+    removesIf: 'never',
     description:
       'With `key`, a message waits until earlier messages with its key are acknowledged or dead, unless they are in the same batch. With `stream`, it waits for all earlier messages of its stream or partition.',
   },
@@ -106,44 +114,59 @@ export const GROUP_FIELDS = {
     layout: LAYOUT_OF.holdOnFailure,
     type: enumType(FAILURE_ACTIONS),
     default: 'continue',
+    removesIf: {
+      becomes: 'continue',
+      unless: keepsDeadMessages,
+      keptWith: ['ordering', 'fairness', 'max_in_flight_per_key'],
+    },
     description:
       'With `hold`, a dead message holds back its successors and retention until it is redriven and succeeds, or is discarded. Needs an `ordering`.',
   },
-  fairness: { ...FAIRNESS_FIELDS.fairness, layout: LAYOUT_OF.fairness },
-  max_in_flight_per_key: { ...FAIRNESS_FIELDS.max_in_flight_per_key, layout: LAYOUT_OF.fairness },
+  fairness: { ...FAIRNESS_FIELDS.fairness, layout: LAYOUT_OF.fairness, removesIf: 'never' },
+  max_in_flight_per_key: {
+    ...FAIRNESS_FIELDS.max_in_flight_per_key,
+    layout: LAYOUT_OF.fairness,
+    removesIf: 'never',
+  },
   lease: {
     layout: LAYOUT_OF.basics,
     type: durationType({ min: LEASE_MS_MIN, max: LEASE_MS_MAX }),
     default: 30_000,
+    removesIf: 'never',
     description: 'Time allowed to settle a batch (the visibility timeout), from `1s` to `12h`.',
   },
   max_in_flight: {
     layout: LAYOUT_OF.basics,
     type: integerType({ min: 1, max: 100_000 }),
     default: 1_000,
+    removesIf: 'never',
     description: 'Maximum number of unsettled messages per member.',
   },
   max_attempts: {
     layout: LAYOUT_OF.basics,
     type: integerType({ min: 1, max: 10_000 }),
     default: MAX_ATTEMPTS_DEFAULT,
+    removesIf: 'lowered',
     description: 'A message is dead after this many failures.',
   },
   max_delays: {
     layout: LAYOUT_OF.basics,
     type: integerType({ min: 0 }),
+    removesIf: 'lowered',
     description: 'A message postponed more often than this is dead. Unlimited if unset.',
   },
   backoff: {
     layout: LAYOUT_OF.basics,
     type: objectType(BACK_OFF_FIELDS),
     default: withDefaults(BACK_OFF_FIELDS, {}),
+    removesIf: 'never',
     description: 'The exponential delay between retries.',
   },
   // Validated from its source text by `filterOf`.
   filter: {
     layout: LAYOUT_OF.basics,
     type: customType((input) => input),
+    removesIf: 'never',
     description:
       'Delivers only matching messages. Uses the read filter syntax, and is stored verbatim.',
   },
@@ -155,12 +178,14 @@ export const GROUP_FIELDS = {
       return match;
     }),
     default: 'all',
+    removesIf: 'never',
     description: 'Whether `all` or `any` of the filter’s conditions must match.',
   },
   match_unfiltered: {
     layout: LAYOUT_OF.basics,
     type: flagType,
     default: false,
+    removesIf: 'never',
     description: 'Also delivers messages without an `x-stream-filter-value` header.',
   },
   routing_key_globs: {
@@ -171,23 +196,31 @@ export const GROUP_FIELDS = {
       return globs;
     }),
     default: [],
+    removesIf: 'never',
     description:
       'Delivers only messages whose routing key matches a pattern. `*` matches zero or more characters, including dots. An empty list matches every message.',
   },
-  dead_letter_exchange: { ...DEAD_LETTER_FIELDS.dead_letter_exchange, layout: LAYOUT_OF.basics },
+  dead_letter_exchange: {
+    ...DEAD_LETTER_FIELDS.dead_letter_exchange,
+    layout: LAYOUT_OF.basics,
+    removesIf: { becomes: null, unless: keepsDeadMessages, keptWith: ['dead_letter_routing_key'] },
+  },
   dead_letter_routing_key: {
     ...DEAD_LETTER_FIELDS.dead_letter_routing_key,
     layout: LAYOUT_OF.basics,
+    removesIf: 'never',
   },
   inactive_after: {
     layout: LAYOUT_OF.basics,
     type: durationType({ min: 1 }),
+    removesIf: 'lowered',
     description: 'After this long without use, the group stops blocking retention.',
   },
   retain_retries: {
     layout: LAYOUT_OF.retainRetries,
     type: flagType,
     default: false,
+    removesIf: { becomes: false },
     description:
       'Makes pending retries block retention. Otherwise retention can remove them, and they count as `dropped`.',
   },

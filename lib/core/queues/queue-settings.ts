@@ -17,7 +17,6 @@ import {
   type DeclaredOf,
   durationType,
   enumType,
-  type Field,
   type Fields,
   flagType,
   formatFields,
@@ -39,6 +38,7 @@ import {
   STREAM_FIELDS,
   type StreamSettings,
 } from '../log/settings.ts';
+import type { RemovingField } from '../log/tightening.ts';
 import { shareOf } from '../mqtt/shared-subscription.ts';
 import { withPolicy } from '../policies/applied-policy.ts';
 import type { PushTarget } from '../push/target.ts';
@@ -46,7 +46,7 @@ import { type ConsumerCapacity, PRIORITY_MAX, type QueueRules } from './queue-st
 
 const count = integerType({ min: 0 });
 
-interface QueueField extends Field {
+interface QueueField extends RemovingField {
   readonly roles: {
     readonly amqp: AmqpRole;
     /** A setting of operator policies is also one of user policies. */
@@ -64,23 +64,27 @@ export const QUEUE_FIELDS = {
     type: enumType(['standard', 'priority', 'mqtt']),
     default: 'standard',
     roles: { amqp: 'translated', policy: 'none', layout: LAYOUT_OF.basics, canChange: false },
+    removesIf: 'never',
     description:
       'A `priority` queue delivers higher `properties.priority` first. Implied by `max_priority`. An `mqtt` queue is created by an MQTT session. Cannot be changed.',
   },
   max_priority: {
     type: integerType({ min: 1, max: PRIORITY_MAX }),
     roles: { amqp: 'argument', policy: 'none', layout: LAYOUT_OF.basics, canChange: false },
+    removesIf: 'never',
     description:
       'Higher priorities count as this one. Required for a priority queue. Cannot be changed.',
   },
   max_length: {
     type: count,
     roles: { amqp: 'argument', policy: 'operator', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: 'lowered',
     description: 'Maximum number of messages. `limits_apply_to` says which ones count.',
   },
   max_length_bytes: {
     type: count,
     roles: { amqp: 'argument', policy: 'operator', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: 'lowered',
     description: 'Maximum bytes of messages. `limits_apply_to` says which ones count.',
   },
   overflow: {
@@ -93,6 +97,7 @@ export const QUEUE_FIELDS = {
       canChange: true,
     },
     newerValue: 'reject-publish-dlx',
+    removesIf: { becomes: 'drop-head' },
     description:
       'Whether a full queue dead-letters its oldest waiting message of the lowest priority, rejects the publish, or rejects it and dead-letters the new message.',
   },
@@ -101,23 +106,27 @@ export const QUEUE_FIELDS = {
     default: 'all',
     roles: { amqp: 'implied', policy: 'none', layout: LAYOUT_OF.dialects, canChange: true },
     newerValue: 'waiting',
+    removesIf: { becomes: 'all' },
     description:
       'With `waiting`, length limits count neither unacknowledged messages nor headers and properties, and a message that a waiting consumer can take is neither dropped nor expired. Queues declared over AMQP or imported have it.',
   },
   message_ttl: {
     type: durationType({ min: 0 }, { caseSensitive: true }),
     roles: { amqp: 'argument', policy: 'operator', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: 'lowered',
     description:
       'Dead-letters waiting messages of this age. A lower `properties.expiration` takes precedence.',
   },
   expires: {
     type: durationType({ min: 1 }, { caseSensitive: true }),
     roles: { amqp: 'argument', policy: 'operator', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: 'lowered',
     description: 'Deletes the queue after this long without a receive, get or declaration.',
   },
   delivery_limit: {
     type: count,
     roles: { amqp: 'argument', policy: 'user', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: 'lowered',
     description: 'Maximum number of redeliveries. The next requeue dead-letters the message.',
   },
   count_deliveries: {
@@ -125,59 +134,71 @@ export const QUEUE_FIELDS = {
     default: false,
     roles: { amqp: 'implied', policy: 'none', layout: LAYOUT_OF.dialects, canChange: true },
     newerValue: true,
+    removesIf: 'never',
     description:
       'Adds `x-delivery-count` to redeliveries even without a `delivery_limit`. Queues declared as `quorum` have it.',
   },
   consumer_timeout: {
     type: durationType({ min: 1 }, { caseSensitive: true }),
     roles: { amqp: 'initial', policy: 'user', layout: LAYOUT_OF.consumerTimeout, canChange: true },
+    removesIf: 'never',
     description:
       'Closes the channel of an AMQP consumer that holds a message this long, which returns its messages.',
   },
   backoff: {
     type: GROUP_FIELDS.backoff.type,
     roles: { amqp: 'none', policy: 'user', layout: LAYOUT_OF.queueRetries, canChange: true },
+    removesIf: 'never',
     description:
       'The exponential delay before a nacked message is delivered again. Without it, there is none.',
   },
   lease: {
     ...GROUP_FIELDS.lease,
     roles: { amqp: 'none', policy: 'user', layout: LAYOUT_OF.queueRetries, canChange: true },
+    removesIf: 'never',
     description: 'The lease of a receive that names none, from `1s` to `12h`.',
   },
   dead_letter_exchange: {
     ...DEAD_LETTER_FIELDS.dead_letter_exchange,
     roles: { amqp: 'argument', policy: 'user', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: { becomes: null, keptWith: ['dead_letter_routing_key'] },
   },
   dead_letter_routing_key: {
     ...DEAD_LETTER_FIELDS.dead_letter_routing_key,
     roles: { amqp: 'argument', policy: 'user', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: 'never',
   },
   deduplication: {
     ...STREAM_FIELDS.deduplication,
     roles: { amqp: 'translated', policy: 'none', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: 'never',
   },
   idempotency_window: {
     ...STREAM_FIELDS.idempotency_window,
     roles: { amqp: 'none', policy: 'none', layout: LAYOUT_OF.idempotency, canChange: true },
+    removesIf: 'never',
   },
   storage_class: {
     ...STREAM_FIELDS.storage_class,
     roles: { amqp: 'none', policy: 'none', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: 'never',
   },
   fairness: {
     ...FAIRNESS_FIELDS.fairness,
     roles: { amqp: 'initial', policy: 'none', layout: LAYOUT_OF.fairness, canChange: true },
     newerValue: 'key',
+    removesIf: 'never',
   },
   max_in_flight_per_key: {
     ...FAIRNESS_FIELDS.max_in_flight_per_key,
     roles: { amqp: 'initial', policy: 'none', layout: LAYOUT_OF.fairness, canChange: true },
+    removesIf: 'never',
   },
   single_active_consumer: {
     type: flagType,
     default: false,
     roles: { amqp: 'argument', policy: 'none', layout: LAYOUT_OF.basics, canChange: true },
+    removesIf: 'never',
     description: 'Delivers only to the longest-standing member.',
   },
 } satisfies Record<string, QueueField>;

@@ -4,7 +4,7 @@ import type { GroupSettings } from '../../core/groups/group.ts';
 import { newestGroupSetting } from '../../core/groups/parse-group.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { Fields } from '../../core/log/field-table.ts';
-import type { StreamSettings } from '../../core/log/settings.ts';
+import { newestStreamSetting, type StreamSettings } from '../../core/log/settings.ts';
 import { hasSameFilter } from '../../core/policies/group-definition.ts';
 import { newestSetting } from '../../core/queues/queue-settings.ts';
 import type { StorePorts } from '../../ports/store-ports.ts';
@@ -49,10 +49,8 @@ export async function requireStreamLayout(
   ports: Pick<StorePorts, 'layout'>,
   settings: StreamSettings | undefined,
 ): Promise<void> {
-  if (settings?.delete_after !== undefined)
-    await requireLayout(ports, LAYOUT_OF.deleteAfter, 'delete_after');
-  if (settings?.idempotency_window !== undefined)
-    await requireLayout(ports, LAYOUT_OF.idempotency, 'idempotency_window');
+  const newest = settings && newestStreamSetting(settings);
+  if (newest) await requireLayout(ports, newest.layout, newest.field);
 }
 
 export async function requireGroupLayout(
