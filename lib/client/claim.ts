@@ -7,6 +7,7 @@ import { asFields } from '../wire/fields.ts';
 import { ClientError, invalid } from './client-error.ts';
 import { askGroup, type GroupPlace, ignored } from './group-request.ts';
 import type { Duration, Terms } from './group-settings.ts';
+import { wholeTime } from './internal/whole-times.ts';
 import { type Rejection, writeRejection, writeRequeue } from './nack.ts';
 import { normalize, rejectNull, warnOnConsole, warnOnce } from './options.ts';
 import { type Order, orderKeyOf } from './order.ts';
@@ -147,7 +148,7 @@ export class HeldClaim implements Claim {
   async extend(lease?: Duration, signal?: AbortSignal): Promise<boolean> {
     if (this.unsettled.length === 0) return true;
     const sentMs = this.#nowMs();
-    const isExtended = await this.#send('extend', { lease }, signal);
+    const isExtended = await this.#send('extend', { lease: wholeTime(lease) }, signal);
     if (isExtended) this.#leasedMs = sentMs;
     else this.#abort();
     return isExtended;

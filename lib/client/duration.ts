@@ -1,6 +1,6 @@
 /** Durations that the client evaluates itself. */
 
-/** `'1m'`, `'500ms'`, or milliseconds. */
+/** `'1m'`, `'500ms'`, or milliseconds. A fraction of a millisecond is rounded up. */
 export type Duration = string | number;
 
 const UNITS_MS: ReadonlyMap<string | undefined, number> = new Map([
@@ -16,6 +16,8 @@ const ISO_8601 = /^P((?:[0-9.]+[WD])*)(?:T(.+))?$/;
 
 /** NaN unless the duration consists of units up to weeks, as in `1m30s`, `1.5h`, `7D` or `PT5M`. */
 export function millisecondsOf(duration: Duration): number {
+  // A negative fraction must not become a valid 0.
+  if (typeof duration === 'number' && duration > 0) return Math.ceil(duration);
   if (typeof duration !== 'string') return duration;
   const text = duration.replace(ISO_8601, (_, days, time = '') => `${days}${time}`.toLowerCase());
   let ms = 0;
@@ -25,5 +27,6 @@ export function millisecondsOf(duration: Duration): number {
       ms += Number(count) * (UNITS_MS.get(unit) ?? Number.NaN);
       return '';
     });
-  return rest === '' && text !== '' ? Math.round(ms) : Number.NaN;
+  // Without its last digits, because 1.1 * 1000 is slightly over 1100.
+  return rest === '' && text !== '' ? Math.ceil(Number(ms.toPrecision(15))) : Number.NaN;
 }

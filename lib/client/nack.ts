@@ -3,6 +3,7 @@
 import { asFields } from '../wire/fields.ts';
 import { markClass } from './class-mark.ts';
 import type { Duration } from './group-settings.ts';
+import { wholeTime } from './internal/whole-times.ts';
 
 export interface NackOptions {
   /** Redelivers after this delay (at most 30 days) without counting a failure. Default: the `backoff` setting. */
@@ -81,7 +82,7 @@ export function shortText(given: string): string {
 }
 
 export function writeRejection({ delay, terminal, reason = '', errorType }: Rejection): object {
-  return { delay, terminal, reason: shortText(reason), error_type: errorType };
+  return { delay: wholeTime(delay), terminal, reason: shortText(reason), error_type: errorType };
 }
 
 export function writeRequeue({ terminal, ...rejection }: Rejection): object {

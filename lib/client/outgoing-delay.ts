@@ -1,6 +1,7 @@
 /** Validates a message's delay before it is sent (SPEC L2, L3). */
 import { invalid } from './client-error.ts';
 import { type Duration, millisecondsOf } from './duration.ts';
+import { wholeTime } from './internal/whole-times.ts';
 
 /** Set at most one. */
 export interface OutgoingDelay {
@@ -28,7 +29,7 @@ export function writeDelay(message: OutgoingDelay): WrittenDelay | undefined {
   if (delayMs !== undefined || deliverAt !== undefined)
     throw invalid('delay', 'set only one of delay, delayMs and deliverAt');
   const ms = millisecondsOf(delay);
-  if (Number.isInteger(ms) && ms <= DELAY_MS_MAX) return { delay_ms: Math.max(ms, 0) };
+  if (Number.isFinite(ms) && ms <= DELAY_MS_MAX) return { delay_ms: Math.max(ms, 0) };
   throw invalid(
     'delay',
     "delay must be milliseconds or a duration such as '10m' or '2d', of at most 10 years",
@@ -40,13 +41,14 @@ function writeExact({ delayMs, deliverAt }: OutgoingDelay): WrittenDelay | undef
     throw invalid('deliverAt', 'delayMs and deliverAt are mutually exclusive');
   }
   if (delayMs !== undefined) {
-    if (Number.isInteger(delayMs) && delayMs <= DELAY_MS_MAX) {
-      return { delay_ms: Math.max(delayMs, 0) };
+    if (Number.isFinite(delayMs) && delayMs <= DELAY_MS_MAX) {
+      return { delay_ms: Math.max(millisecondsOf(delayMs), 0) };
     }
-    throw invalid('delayMs', `delayMs must be an integer, at most ${DELAY_MS_MAX} (10 years)`);
+    throw invalid('delayMs', `delayMs must be a number, at most ${DELAY_MS_MAX} (10 years)`);
   }
   if (deliverAt === undefined) return undefined;
-  const written = typeof deliverAt === 'object' ? deliverAt?.getTime?.() : deliverAt;
-  if (typeof written === 'string' || Number.isSafeInteger(written)) return { deliver_at: written };
-  throw invalid('deliverAt', 'deliverAt must be integer ms since 1970, a Date or RFC 3339 text');
+  if (typeof deliverAt === 'string') return { deliver_at: deliverAt };
+  const written = typeof deliverAt === 'object' ? deliverAt?.getTime?.() : wholeTime(deliverAt);
+  if (Number.isSafeInteger(written)) return { deliver_at: written };
+  throw invalid('deliverAt', 'deliverAt must be milliseconds since 1970, a Date or RFC 3339 text');
 }

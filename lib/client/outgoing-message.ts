@@ -98,10 +98,17 @@ export function encodeMessage(message: OutgoingMessage): Uint8Array {
   if (key !== undefined) record.key = encodeText(key, 'key');
   if (routingKey !== undefined) record.routingKey = encodeText(routingKey, 'routingKey');
   if (headers) record.headers = encodeJson(headers, 'headers');
-  if (properties) record.properties = encodeJson(properties, 'properties');
+  if (properties) record.properties = encodeJson(withWholeTimestamp(properties), 'properties');
   checkSize('headers', record.headers?.length ?? 0, HEADERS_BYTES_MAX);
   checkSize('message', recordBytes(record), MESSAGE_BYTES_MAX);
   return encodeRecords([record]);
+}
+
+/** As from `Date.now() / 1000`. Other properties stay the same object, which may have its source text. */
+function withWholeTimestamp(properties: OutgoingProperties): OutgoingProperties {
+  const { timestamp } = properties;
+  const isFraction = typeof timestamp === 'number' && timestamp % 1 > 0;
+  return isFraction ? { ...properties, timestamp: Math.ceil(timestamp) } : properties;
 }
 
 function encodeBody(message: OutgoingMessage): Pick<WireRecord, 'body' | 'contentType'> {

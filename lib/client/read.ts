@@ -120,7 +120,7 @@ export function pageQuery(
     // Clamping an offset that the server returned would move the reader back.
     onFuture: streamId === undefined ? onFuture : 'error',
     bytesMax: pageBytes,
-    until: writePosition('until', until),
+    until: writePosition('until', typeof until === 'number' ? Math.ceil(until) : until),
     warn: options.warn,
     ...(streamId === undefined && consumerQuery(options)),
   };

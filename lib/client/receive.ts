@@ -2,6 +2,7 @@
 import type { Settlement } from './claim.ts';
 import { askGroup, type GroupPlace } from './group-request.ts';
 import type { Terms } from './group-settings.ts';
+import { wholeTime } from './internal/whole-times.ts';
 import { warnOnConsole } from './options.ts';
 import { parseOrdering } from './order.ts';
 import type { Gap } from './page.ts';
@@ -39,8 +40,16 @@ export function receive(
     signal,
   }: Omit<ReceiveRequest, 'leaseMs'> & Partial<Pick<ReceiveRequest, 'leaseMs'>>,
 ): Promise<Received> {
+  // The API takes a number only for whole seconds.
+  const wait = waitSeconds % 1 > 0 ? `${wholeTime(waitSeconds * 1_000)}ms` : waitSeconds;
   const named = { member, request_id: requestId, settle };
-  const body = { ...named, max, wait: waitSeconds, lease, keeps_order: keepsOrder || undefined };
+  const body = {
+    ...named,
+    max,
+    wait,
+    lease: wholeTime(lease),
+    keeps_order: keepsOrder || undefined,
+  };
   const request = { method: 'POST', steps: ['receive'], waitMs: waitSeconds * 1_000 } as const;
   return askGroup(place, { ...request, body, signal }, decodeReceived);
 }

@@ -15,7 +15,7 @@ type Overrides<Table> = { readonly [Name in keyof Table]?: z.ZodType };
 export function durationField(bounds: Bounds, text = z.string()) {
   const most = bounds.max === undefined ? '' : ` and at most ${formatDuration(bounds.max)}`;
   const error = ({ input }: { readonly input?: unknown }) =>
-    `must be at least ${formatDuration(bounds.min)}${most}, such as "30s", not ${describeValue(input)} (a number means milliseconds)`;
+    `must be at least ${formatDuration(bounds.min)}${most}, such as "30s", not ${describeValue(input)} (a number means whole milliseconds)`;
   return z.union(
     [
       text.meta({

@@ -65,7 +65,7 @@ describe('a client', () => {
   });
 
   test.for([
-    ['delayMs', { delayMs: 1.5 }],
+    ['delayMs', { delayMs: Number.NaN }],
     ['delayMs', { delayMs: 315_360_000_001 }],
     ['deliverAt', { deliverAt: Number.NaN }],
     ['deliverAt', { deliverAt: new Date(Number.NaN) }],
