@@ -1,6 +1,7 @@
 /**
  * Keeps the invocations of the push function within the stage's limit (PROTOCOL R28a). A slot item has `h` and `l`, the
  * id and lease of the invocation that holds it, and `w`, the streams whose runners that invocation has yet to start.
+ * `r` is the latest holder that has begun to run.
  */
 
 import { isWaiting } from '../../core/clock-skew.ts';
@@ -85,15 +86,36 @@ async function invokeHolder(context: AwsContext, slot: Slot, id: StreamId): Prom
   await context.table.update({ key: slotKey(slot.index), ...request }, 'hint');
 }
 
+/**
+ * An invocation that Lambda starts late finds its slot passed on, to one that will be just as late. So it takes the slot
+ * back, unless that one has begun. Returns the item as it then is.
+ */
+async function takeBack(context: AwsContext, slot: Slot): Promise<Item | undefined> {
+  const { item } = await context.table.update(
+    {
+      key: slotKey(slot.index),
+      update: 'SET #h = :holder, #r = :holder, #l = :until',
+      condition: 'attribute_exists(#h) AND (attribute_not_exists(#r) OR #r <> #h)',
+      values: leaseOf(context, slot),
+    },
+    'hint',
+  );
+  return item;
+}
+
 export function openInbox(context: AwsContext, slot: Slot): SlotInbox {
   const { table, clock } = context;
   const key = slotKey(slot.index);
   const isHeld = (item?: Item): item is Item => !!item && textOf(item, 'h') === slot.holder;
   let last = '';
+  let hasBegun = false;
   return {
     invocationsMax: context.runners.invocationsMax,
     async take(max) {
-      const item = await table.get(key);
+      const read = await table.get(key);
+      const isLate = !hasBegun && read !== undefined && !isHeld(read);
+      const item = isLate ? await takeBack(context, slot) : read;
+      hasBegun = true;
       if (!isHeld(item)) return undefined;
       // A set has no order of arrival, so the streams take turns.
       const all = waitingOf(item);
@@ -108,7 +130,7 @@ export function openInbox(context: AwsContext, slot: Slot): SlotInbox {
       const { kind } = await table.update(
         {
           key,
-          update: ids.length > 0 ? 'SET #l = :until DELETE #w :ids' : 'SET #l = :until',
+          update: `SET #l = :until, #r = :holder${ids.length > 0 ? ' DELETE #w :ids' : ''}`,
           condition: '#h = :holder',
           values: { ...leaseOf(context, slot), ...(ids.length > 0 && { ':ids': idSet(ids) }) },
         },

@@ -14,7 +14,18 @@ import { createStage, type Stage } from './stage.ts';
 
 const TENTH = { measure: measureStreams, pushInvocations: 10, seconds: 20 };
 
+const LOW_QUOTA = { quota: 10, pushInvocations: 2 };
+const LATE = { measure: measureEventQueue, fault: 'late', minutes: 12 };
+const HELD = { measure: measureEventQueue, fault: 'held', minutes: 60 };
+const THROTTLED = { ...HELD, fault: 'throttled' };
+
 const ROWS = {
+  'events start 90 s late': LATE,
+  'events start 90 s late, with a quota of 10': { ...LATE, ...LOW_QUOTA },
+  'events are held for an hour': HELD,
+  'events are held for an hour, with a quota of 10': { ...HELD, ...LOW_QUOTA },
+  'events are throttled for an hour': THROTTLED,
+  'events are throttled for an hour, with a quota of 10': { ...THROTTLED, ...LOW_QUOTA },
   '20 messages that always fail, in 20 queues': { measure: measureFailing, queues: 20 },
   '20 messages that always fail, in one queue': { measure: measureFailing, queues: 1 },
   'one failed wake-up': { measure: measureOutage, outageMs: 500 },
@@ -75,10 +86,15 @@ export async function pushedStreams(stage: Stage, count: number, { chance, field
   return {
     names,
     pending,
-    publish(api, stream: string) {
+    publish(api, stream: string, delayMs = 0) {
       const body = String.fromCharCode(...Array.from({ length: 256 }, () => 128 * chance()));
-      pending.set(body, clock.elapsedMs());
-      return publishMessages(api, { stream, batch: batchOf(body) });
+      pending.set(body, clock.elapsedMs() + delayMs);
+      const delayed = [{ index: 0, field: 'delay', delay: { kind: 'after', ms: delayMs } }];
+      return publishMessages(api, {
+        stream,
+        batch: batchOf(body),
+        ...(delayMs > 0 && { delayed }),
+      });
     },
     figures: () => ({
       unhandled: pending.size,
@@ -156,6 +172,40 @@ async function measureQuota(stage: Stage, options) {
   const seconds = (clock.elapsedMs() - beganMs) / 1_000;
   const refused = (await Promise.all(probes)).filter((ms) => ms === undefined);
   return { seconds, 'API refuses %': (100 * refused.length) / probes.length, ...figures() };
+}
+
+/** Pushed streams get a message every 5 s, half with a delay, during a fault of Lambda's event queue and ten minutes more. */
+async function measureEventQueue(stage: Stage, options) {
+  const { account, clock, sleep } = stage;
+  const { fault, minutes, chance, quota = 1_000, lateMs = 90_000 } = options;
+  const { names, pending, publish, figures } = await pushedStreams(stage, 20, options);
+  const endMs = clock.elapsedMs() + 60_000 * (minutes + chance());
+  account.quota = quota;
+  if (fault === 'late') account.events.lateMs = lateMs;
+  if (fault === 'held') account.events.heldUntilMs = Math.ceil(endMs);
+  if (fault === 'throttled') account.reserved = { deliver: 0, maintain: 0, push: 0 };
+  clock.alarm(Math.ceil(endMs) - clock.elapsedMs(), () => {
+    account.events.lateMs = 0;
+    account.reserved = {};
+  });
+  const lasted = {
+    'queued runs, s after': 0,
+    'refused publishes, s after': 0,
+    'backlog, s after': 0,
+  };
+  while (clock.elapsedMs() < endMs + 600_000) {
+    const stream = names[Math.floor(chance() * names.length)];
+    const ms = await stage.request((api) => publish(api, stream, chance() < 0.5 ? 20_000 : 0));
+    const seconds = (clock.elapsedMs() - endMs) / 1_000;
+    if (ms === undefined) lasted['refused publishes, s after'] = seconds;
+    if (account.events.waiting.values().some(({ sentMs }) => sentMs < endMs))
+      lasted['queued runs, s after'] = seconds;
+    if (pending.values().some((dueMs) => dueMs < clock.elapsedMs() - 10_000))
+      lasted['backlog, s after'] = seconds;
+    await sleep(5_000);
+  }
+  await sleep(30_000);
+  return { ...lasted, ...figures(), 'deliver at once': account.peak.deliver };
 }
 
 /** Single publishes at random times to random streams. */

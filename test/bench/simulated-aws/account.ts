@@ -1,8 +1,7 @@
 /** The AWS account of a stage: one concurrency quota for all functions, Lambda's event queue, and outages. */
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 
-/** `maximumEventAge` in infra/functions.yml. */
-const EVENT_AGE_MS_MAX = 60_000;
+const RETRY_MS_MAX = 300_000;
 /** Assumed: a request to a service that is down fails after this long. */
 const FAILURE_MS = 200;
 
@@ -23,14 +22,26 @@ export function createAccount({ clock, sleep }) {
       account.peak[name] = Math.max(account.peak[name], ++running[name]);
       return () => running[name]--;
     },
-    /** Lambda retries a throttled event after 1 s, doubling, until it is too old. */
-    async retryEvent(name: keyof typeof running) {
-      for (let waitMs = 1_000; 2 * waitMs - 1_000 < EVENT_AGE_MS_MAX; waitMs *= 2) {
-        await sleep(waitMs);
-        const release = account.occupy(name);
-        if (release) return release;
+    /** Lambda starts each event `lateMs` late, and none before `heldUntilMs`. `waiting` has when each was sent. */
+    events: { lateMs: 0, heldUntilMs: 0, waiting: new Set<{ sentMs: number }>() },
+    /** Like `occupy`. Lambda retries a throttled event after 1 s, doubling, and discards one that is too old. */
+    async startEvent(name: keyof typeof running, ageMsMax: number) {
+      const { lateMs, heldUntilMs, waiting } = account.events;
+      const event = { sentMs: clock.elapsedMs() };
+      let waitMs = Math.max(lateMs, heldUntilMs - event.sentMs);
+      let release = null;
+      waiting.add(event);
+      for (
+        let retry = 0;
+        !release && clock.elapsedMs() + waitMs - event.sentMs < ageMsMax;
+        retry++
+      ) {
+        if (waitMs > 0) await sleep(waitMs);
+        release = account.occupy(name);
+        waitMs = Math.min(1_000 * 2 ** retry, RETRY_MS_MAX);
       }
-      return undefined;
+      waiting.delete(event);
+      return release;
     },
     /** From now on, fails the functions' calls whose IAM action starts with `prefix`, such as `s3:Get`. */
     outage(prefix: string, ms: number) {

@@ -90,7 +90,7 @@ fullTest('by default it retains data, expires throttled runs and has no dashboar
 
   const retained = { DeletionPolicy: 'RetainExceptOnCreate', UpdateReplacePolicy: 'Retain' };
   expect(resources).toMatchObject({ Bucket: retained, Table: retained });
-  const expires = { MaximumEventAgeInSeconds: 60 };
+  const expires = { MaximumEventAgeInSeconds: 900 };
   expect(propertiesOf(resources, 'AWS::Lambda::EventInvokeConfig')).toMatchObject([
     expires,
     expires,

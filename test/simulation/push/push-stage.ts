@@ -181,7 +181,7 @@ export class PushStage extends Cluster<Instance> {
     await table.update(...this.#raises[this.chance.below(this.#raises.length)].args);
   }
 
-  invoke(event): void {
+  invoke(event, lateMs = 0): void {
     const isFaulty = this.isUnreliable && !this.#isCalm;
     const copies = isFaulty ? [0, 1, 1, 1, 1, 1, 2][this.chance.below(7)] : 1;
     for (let copy = 0; copy < copies; copy++) {
@@ -191,7 +191,7 @@ export class PushStage extends Cluster<Instance> {
       const claimingMs = handsOver ? this.chance.below(600) : limitMs;
       const delayMs = isFaulty && this.chance.percent(20) ? this.chance.delayMs() : 0;
       process.run(async () => {
-        await process.clock.wait(delayMs, signal);
+        await process.clock.wait(lateMs + delayMs, signal);
         const host = { components: this.instance(process), telemetry: this.#runnerTelemetry() };
         await runInvocation(host, { event, claimingMs, abandon: signal });
       });

@@ -26,12 +26,22 @@ class SlotStage extends PushStage {
   /** The invocations that were given a slot, whose lease has not ended, and that have not begun to leave. */
   readonly #holders = new Set<string>();
   #hasSlowCall = false;
+  /** How long Lambda's event queue holds each invocation. */
+  lateMs = 0;
 
   constructor(world, options) {
     super(world, options);
     this.pushInvocations = [1, 1, 2, 8][this.chance.below(4)];
     world.table.watch(({ key: { k, s }, before, after }) => {
       if (before?.h?.S && Number(before.l?.N) <= this.nowMs()) this.#holders.delete(before.h.S);
+      // A late invocation can take the place of a holder that has not begun.
+      if (
+        this.lateMs > 0 &&
+        before?.h?.S &&
+        before.h.S !== before.r?.S &&
+        after?.h?.S !== before.h.S
+      )
+        this.#holders.delete(before.h.S);
       if (k.startsWith('WS') && after && after.h.S !== before?.h.S) this.#holders.add(after.h.S);
       if (k.startsWith('W')) this.stored[after ? 'add' : 'delete'](k.startsWith('WS') ? k : s);
     });
@@ -39,6 +49,10 @@ class SlotStage extends PushStage {
 
   get unhandled() {
     return [...this.streams.values()].filter((one) => one.handled.size < one.published);
+  }
+
+  invoke(event): void {
+    super.invoke(event, this.lateMs);
   }
 
   instance(process) {
@@ -93,6 +107,17 @@ const publish: Work<SlotStage> = async (stage) => {
 
 const startDue = (instance) => startDueRunners(instance, instance.clock.nowMs() + 1);
 
+/** Each invocation starts after its lease has ended, while the schedule keeps passing its slot on. */
+async function publishWhileLate(stage: SlotStage): Promise<void> {
+  stage.lateMs = 25_000;
+  await publish(stage);
+  for (let round = 0; stage.unhandled.length > 0; round++) {
+    demand(round < ROUNDS_MAX, 'NEVER_FINISHED', () => 'no late invocation got its slot');
+    await stage.pause(11_000);
+    await stage.call(startDue);
+  }
+}
+
 function sharing(isUnreliable: boolean): Pick<Scenario<SlotStage>, 'begin' | 'finish'> {
   return {
     async begin(world, options) {
@@ -142,5 +167,12 @@ export const SLOT_SCENARIOS: readonly Scenario<SlotStage>[] = [
     faults: CALM,
     waitsForResponses: true,
     cast: [{ work: publish, clients: 3, rounds: 4 }],
+  },
+  {
+    name: 'push-sharing-late',
+    ...sharing(false),
+    faults: CALM,
+    waitsForResponses: true,
+    cast: [{ work: publishWhileLate, clients: 1, rounds: 3 }],
   },
 ];
