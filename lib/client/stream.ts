@@ -66,7 +66,12 @@ export interface StreamInfo extends StreamEntry {
   readonly bytes: number;
   readonly segments: number;
   readonly oldest: number | null;
-  readonly held_by: readonly { readonly group: string; readonly committed: number }[];
+  readonly held_by: readonly {
+    readonly group: string;
+    readonly committed: number;
+    /** The destinations that refuse the group's dead letters. */
+    readonly refused_by?: readonly string[];
+  }[];
   readonly retention: { readonly kept: string; readonly why: string };
   /** Present with `deleteAfter`. `waits_for` is `time`, `group`, `binding` or `delayed_messages`. */
   readonly deletion?: {

@@ -23,11 +23,30 @@ const REFILTERED: readonly Row[] = [
   SOURCES.group.consumers.map((consumer) => ({ ...settings, consumer, refilters: true })),
 );
 
+/** Groups that must lose nothing while retention wants to drop their whole backlog (SPEC T8, T29). */
+const RACED: readonly Row[] = [
+  { consumer: 'push', dead_letter_exchange: 'dead' },
+  { consumer: 'push', dead_letter_exchange: 'dead', ordering: 'key', inactive_after: 1 },
+  { consumer: 'push', ordering: 'key', on_failure: 'hold' },
+  { consumer: 'http', ordering: 'key', on_failure: 'hold' },
+  { consumer: 'http', dead_letter_exchange: 'dead', ordering: 'stream' },
+  { consumer: 'http', dead_letter_exchange: 'dead', retain_retries: true },
+  { consumer: 'http', dead_letter_exchange: 'dead', retain_retries: true, ordering: 'key' },
+  {
+    consumer: 'http',
+    dead_letter_exchange: 'dead',
+    retain_retries: true,
+    max_in_flight_per_key: 1,
+  },
+];
+const LIMITS: readonly Row[] = [{ max_age: 1 }, { max_length: 0 }, { max_length_bytes: 0 }];
+
 export function casesOf(seed: number): Case[] {
   return Object.keys(SOURCES).flatMap((kind) => {
     // Few drawn rows are plain enough for joint claims and cached snapshots.
     const rows = [{ consumer: 'http' }, ...pairwiseRows(SPACES[kind], createChance(seed, kind))];
-    if (kind === 'group') rows.push(...REFILTERED);
+    const raced = RACED.map((row, at) => ({ ...row, limit: LIMITS[(seed + at) % LIMITS.length] }));
+    if (kind === 'group') rows.push(...REFILTERED, ...raced);
     return rows.flatMap((row, index) =>
       ['embedded', 'aws'].map((store) => ({
         name: `${seed}-${kind}-${index}-${store}`,

@@ -15,6 +15,8 @@ import { changesOf, SELECTIONS, SOURCES, type SourceKind } from './settings.ts';
 
 const ROUNDS = 6;
 const OPERATIONS_MAX = 14;
+const BACKLOG_PUBLISHES = 10;
+const RACED_ROUNDS = 2;
 /** How late a deliverable message may be. Well below a long poll and the schedule's poll, which hide a lost wake-up. */
 const LATENESS_MS_MAX = 6_000;
 /** SPEC DL6. */
@@ -35,8 +37,12 @@ export class Run implements Context {
   #declared: Row = {};
   #stopConsumer: (() => Promise<unknown>) | undefined;
   #published = 0;
+  /** The offset of the latest publish. */
+  #lastSegment = 0;
   /** The case changes the group's selection often, while messages wait. */
   #refilters = false;
+  /** Retention races with the group, which keeps the settings and the consumer that protect it. */
+  #isRaced = false;
   /** The ids in the dead-letter queue, by offset. */
   #deadLetters = new Map<number, string>();
   /** The offsets of the dead messages that a group has kept. */
@@ -59,7 +65,7 @@ export class Run implements Context {
     this.#failures.push(error);
   };
 
-  async play({ consumer, refilters = false, ...settings }: Row): Promise<void> {
+  async play({ consumer, refilters = false, limit, ...settings }: Row): Promise<void> {
     this.#refilters = refilters;
     await ok(this.server, `PUT ${DEAD_QUEUE}`);
     await ok(this.server, 'PUT /v1/exchanges/dead', { type: 'fanout' });
@@ -70,8 +76,9 @@ export class Run implements Context {
       Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== null)),
     );
     await this.switchTo(consumer);
+    if (limit) await this.#raceRetention(limit);
     await this.#publish();
-    for (let round = 0; round < ROUNDS; round++) {
+    for (let round = 0; round < (limit ? RACED_ROUNDS : ROUNDS); round++) {
       for (let left = 1 + this.chance.below(OPERATIONS_MAX); left > 0; left--) {
         await pick(this.chance, this.#operations(round))();
         await this.#pass(pick(this.chance, [0, 0, 0, 30, 400, 4_000]));
@@ -80,6 +87,27 @@ export class Run implements Context {
       await this.#releaseHeld();
       await this.#audit();
     }
+    if (limit) assert.equal(await this.#retain(), this.#lastSegment, 'retention is still held');
+  }
+
+  /** Publishes a backlog, and from then on applies retention after each write of a group. */
+  async #raceRetention(limit: Row): Promise<void> {
+    const { groups } = this.server.components;
+    const { change } = groups;
+    this.#isRaced = true;
+    await ok(this.server, 'PATCH /v1/streams/events', { ...limit, segment_max_bytes: 1 });
+    groups.change = async (...args) => {
+      const outcome = await change(...args);
+      await this.#retain();
+      return outcome;
+    };
+    for (let count = 0; count < BACKLOG_PUBLISHES; count++) await this.#publish();
+  }
+
+  /** Returns the first retained offset. */
+  async #retain(): Promise<number> {
+    const { log, clock } = this.server.components;
+    return (await log.retain((await log.tail('events')).streamId, clock.nowMs())).first;
   }
 
   async switchTo(consumer?: string): Promise<void> {
@@ -98,6 +126,7 @@ export class Run implements Context {
     const change = () =>
       this.#configure('PATCH', pick(this.chance, changesOf(this.kind, this.#declared)));
     const refilter = () => this.#configure('PATCH', pick(this.chance, SELECTIONS));
+    if (this.#isRaced) return [publish];
     if (this.#refilters) return [publish, publish, publish, redrive, refilter, refilter];
     return [
       publish,
@@ -127,6 +156,7 @@ export class Run implements Context {
 
   async #publish(): Promise<void> {
     const { chance, ledger } = this;
+    this.#lastSegment = this.#published;
     const ids = Array.from({ length: pick(chance, [1, 1, 2, 5]) }, () => `m${this.#published++}`);
     // In a stream, a delay would part the ids from the offsets.
     const delay = this.kind === 'queue' && chance.percent(10) ? DELAY_MS : 0;

@@ -4,12 +4,9 @@
  * (PROTOCOL T8).
  */
 
-import { rowOffset } from '../../core/groups/delivery-row.ts';
+import { refusingDestinations } from '../../core/dead-letters/outbox.ts';
 import type { GroupName, GroupSettings } from '../../core/groups/group.ts';
-import type { GroupState } from '../../core/groups/group-state.ts';
-import { retentionFloorOf } from '../../core/groups/group-state.ts';
-import { type HoldingClass, holdingClasses, holdsRetention } from '../../core/groups/retry-hold.ts';
-import type { Offset, StreamId } from '../../core/log/ids.ts';
+import type { StreamId } from '../../core/log/ids.ts';
 import type { RetentionHolder } from '../../core/log/retention.ts';
 import { endOfDisuse, type Uptime } from '../../core/uptime.ts';
 import type { GroupEntry, StoredGroup } from '../../ports/groups.ts';
@@ -23,8 +20,8 @@ import { loadAnchor, type TableContext } from '../shared/transaction-visibility.
 import type { CachedStream } from '../streams/stream-loader.ts';
 import type { GroupCache } from './group-cache.ts';
 import { decodeGroupItem } from './group-item.ts';
-import { decodeHot, type HotGroup, rowsVersionOf } from './hot-item.ts';
-import { loadRows } from './row-item.ts';
+import { decodeHot, type HotGroup } from './hot-item.ts';
+import { lowestHeld } from './lowest-held.ts';
 
 export async function listGroups(
   table: Table,
@@ -81,14 +78,15 @@ export async function* holdersOf(
     if (hot === undefined) continue;
     const entry = { ...stored, settings: adjust(stored.settings) };
     const committed = Math.max(await lowestHeld(context, { entry, ...hot }, first), first);
+    const holder = { group: entry.name, committed, ...refusingDestinations(hot.state.outbox) };
     const inactiveAfterMs = entry.push ? undefined : entry.settings.inactiveAfterMs;
     if (inactiveAfterMs === undefined) {
-      yield { group: entry.name, committed };
+      yield holder;
       continue;
     }
     uptime ??= await context.uptime.load();
     const inactiveAtMs = endOfDisuse(uptime, hot.state.usedMs, inactiveAfterMs);
-    yield { group: entry.name, committed, inactiveAtMs };
+    yield { ...holder, inactiveAtMs };
   }
 }
 
@@ -98,55 +96,6 @@ async function* allGroups(table: Table, id: StreamId): AsyncGenerator<Listed> {
     const entries = items.map((item) => decodeGroupItem(item, id));
     yield* await withHot(table, entries);
   }
-}
-
-const RETRY_SCANS_MAX = 4;
-
-/**
- * The lowest offset that the state or a row holds. A scan can miss a row that is moving (PROTOCOL R20), even into the
- * state, so it counts only if no row changed meanwhile. If rows keep changing, the group holds everything until the
- * next check.
- */
-async function lowestHeld(
-  context: TableContext,
-  { entry, state: read }: StoredGroup,
-  first: Offset,
-): Promise<number> {
-  let state = read;
-  for (let scan = 0; scan < RETRY_SCANS_MAX; scan++) {
-    const floor = retentionFloorOf(afterPendingSeek(state), first);
-    const classes = holdingClasses(entry.settings, state, entry.push !== undefined).filter(
-      ({ end }) => end > first,
-    );
-    if (classes.length === 0) return floor;
-    const lowest = await Promise.all(
-      classes.map((one) => lowestHolding(context, entry, { ...one, first })),
-    );
-    const [after] = await context.table.transactGet([hotKey(entry.groupId)]);
-    if (after === undefined || rowsVersionOf(after) === state.rowsVersion)
-      return Math.min(floor, ...lowest);
-    state = decodeHot(after).state;
-  }
-  return first;
-}
-
-async function lowestHolding(
-  context: TableContext,
-  { groupId, settings }: GroupEntry,
-  { kind, end, first }: HoldingClass & { readonly first: Offset },
-): Promise<number> {
-  for (let query = { kind, from: 0, limit: 1 }; ; ) {
-    const rows = await loadRows(context, groupId, query);
-    const holding = rows.find((row) => holdsRetention(row, first, settings));
-    const last = rows.at(-1);
-    if (holding && rowOffset(holding) < end) return rowOffset(holding);
-    if (holding || last === undefined || rows.length < query.limit) return Number.POSITIVE_INFINITY;
-    query = { kind, from: rowOffset(last) + 1, limit: 1_000 };
-  }
-}
-
-function afterPendingSeek(state: GroupState): GroupState {
-  return state.seeking === undefined ? state : { ...state, claimed: state.seeking };
 }
 
 interface Listed {

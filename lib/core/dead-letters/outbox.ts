@@ -126,6 +126,23 @@ export function fullDestinations({ stalled = [] }: Outbox = EMPTY_OUTBOX): Reado
   return new Set(stalled.flatMap(({ full }) => full));
 }
 
+/** The names of the destinations that stalled plans wait for, if any. */
+export function refusingDestinations(outbox: Outbox | undefined): {
+  readonly refusedBy?: readonly StreamName[];
+} {
+  const full = fullDestinations(outbox);
+  const refused = plansOf(outbox).flatMap(({ copies }) => copies.filter(({ id }) => full.has(id)));
+  return refused.length > 0 ? { refusedBy: [...new Set(refused.map(({ name }) => name))] } : {};
+}
+
+/** Whether a plan both began and ended between two reads of an outbox. */
+export function hasUnseenPlan(
+  earlier: Outbox = EMPTY_OUTBOX,
+  later: Outbox = EMPTY_OUTBOX,
+): boolean {
+  return later.sent > earlier.sent + (earlier.plan ? countOf(runsOfPlan(earlier.plan)) : 0);
+}
+
 /** Every claim rewrites the item that holds the plans. Beyond these limits, a full destination holds up the others. */
 const [STALLED_MAX, STALLED_COPIES_MAX, STALLED_ERRORS_MAX] = [32, 64, 64];
 

@@ -1,4 +1,4 @@
-/** The rows that hold retention in a group that retains retries, or has a push target or returned dead letters (SPEC T8). Claims hold it in every group. */
+/** The rows that hold retention (SPEC T8, T29). Claims and plans of dead letters hold it in every group. */
 import { type DeliveryRow, isDropped, type RowClass, UNROUTABLE } from './delivery-row.ts';
 import type { GroupSettings } from './group.ts';
 import type { GroupState } from './group-state.ts';
@@ -14,7 +14,7 @@ export function retainsRetries({ retainRetries, ordering, onFailure }: GroupSett
   return retainRetries === true || ordering === 'stream' || onFailure === 'hold';
 }
 
-/** The classes that may have such a row. A dead message counts while it holds, or until its dead letter is copied. */
+/** The classes that may have a retry that holds retention, or the dead message of a hold. */
 export function holdingClasses(
   settings: GroupSettings,
   { totals, needsRecount, lanes = [], outbox }: GroupState,
@@ -24,13 +24,18 @@ export function holdingClasses(
   if (totals.open > 0 || needsRecount)
     classes.push('open', ...lanes.map(({ index }) => `lane${index}` as const));
   if (totals.parked > 0) classes.push('parked');
-  const needsDead = settings.deadLetter !== undefined || settings.onFailure === 'hold';
-  if (needsDead && (totals.dead > 0 || needsRecount)) classes.push('dead');
-  return classes.flatMap((kind) => {
-    const holdsAll = retainsRetries(settings) || (hasTarget && kind !== 'dead');
-    const end = holdsAll ? Number.POSITIVE_INFINITY : outbox?.returns?.end;
-    return end ? { kind, end } : [];
-  });
+  if (settings.onFailure === 'hold' && (totals.dead > 0 || needsRecount)) classes.push('dead');
+  const holdsAll = retainsRetries(settings) || hasTarget;
+  const end = holdsAll ? Number.POSITIVE_INFINITY : outbox?.returns?.end;
+  return end ? classes.map((kind) => ({ kind, end })) : [];
+}
+
+/** Whether dead rows may be waiting for their dead letters. They hold retention in every group. */
+export function mayHaveUncopied(
+  { deadLetter }: GroupSettings,
+  { totals, needsRecount }: GroupState,
+): boolean {
+  return deadLetter !== undefined && (totals.dead > 0 || needsRecount === true);
 }
 
 export function holdsRetention(

@@ -6,6 +6,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { offset, type StreamName } from '../../core/log/ids.ts';
 import {
   agesWithUptime,
+  evaluateSegment,
   groupRecheckMs,
   nextRetentionMs,
   planRetention,
@@ -58,12 +59,19 @@ export class SegmentRetention {
   apply(no: number, state: StreamState, moment: RetentionMoment): StreamState {
     const active = state.segment?.first ?? 0;
     const uptime = this.#uptime.current();
-    const plan = planRetention(this.#segments.sealed(no, state.first, active), {
+    const free = {
       ...moment,
       settings: effectiveSettings(state.settings),
       isAgeInDoubt: !moment.isChange && isAgeInDoubt(uptime, moment.nowMs),
       uptime: agesWithUptime(moment.stream) ? uptime : undefined,
-      holders: this.#groups.of(no, { first: state.first, end: active }, uptime),
+      holders: [],
+    };
+    const [oldest] = this.#segments.sealed(no, state.first, active);
+    // Finding the holders reads their rows, so only a segment that is over a limit pays for it.
+    const isOverLimit = oldest !== undefined && evaluateSegment(oldest, free).kind === 'drop';
+    const plan = planRetention(this.#segments.sealed(no, state.first, active), {
+      ...free,
+      holders: isOverLimit ? this.#groups.of(no, { first: state.first, end: active }, uptime) : [],
     });
     this.#due.set(
       no,

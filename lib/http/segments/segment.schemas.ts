@@ -36,6 +36,10 @@ export const holder = lazy(() =>
     .object({
       group: z.string(),
       committed: offsetValue('The group’s first unfinished offset.'),
+      refused_by: z
+        .array(z.string())
+        .optional()
+        .describe('The destinations that refuse the group’s dead letters.'),
     })
     .meta({ id: 'RetentionHolder', description: 'A group that blocks retention.' }),
 );
@@ -77,5 +81,9 @@ export function serializeRetention({ oldest, kept, why, expiresMs }: RetentionEx
 }
 
 export function serializeHolders({ heldBy }: RetentionExplanation) {
-  return heldBy.map(({ group, committed }) => ({ group, committed }));
+  return heldBy.map(({ group, committed, refusedBy }) => ({
+    group,
+    committed,
+    ...(refusedBy && { refused_by: [...refusedBy] }),
+  }));
 }

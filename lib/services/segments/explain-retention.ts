@@ -65,7 +65,10 @@ function explainVerdict(
     case 'held': {
       const groups = verdict.heldBy.map(({ group, committed }) => `${group} (at ${committed})`);
       const why = `${verdict.limit} is reached, but ${nameOf(oldest)} is held by ${groups.join(', ')}`;
-      return { ...keptAs('held', why), heldBy: verdict.heldBy };
+      return {
+        ...keptAs('held', [why, ...verdict.heldBy.flatMap(refusalOf)].join('; ')),
+        heldBy: verdict.heldBy,
+      };
     }
     case 'within-limits': {
       const { expiresMs } = verdict;
@@ -75,6 +78,13 @@ function explainVerdict(
       return { ...keptAs('within-limits', why), ...(expiresMs !== undefined && { expiresMs }) };
     }
   }
+}
+
+function refusalOf({ group, refusedBy }: RetentionHolder): string[] {
+  if (refusedBy === undefined) return [];
+  return [
+    `the dead letters of ${group} are refused by ${refusedBy.join(', ')}: make room there, or repair any damage`,
+  ];
 }
 
 /** A segment is dropped only if the remaining data still reaches the length limit (SPEC T3). */
@@ -95,7 +105,7 @@ function distance(
 }
 
 /** Whether any retention limit is set. */
-export function isLimited(settings: EffectiveSettings): boolean {
+function isLimited(settings: EffectiveSettings): boolean {
   return limitsOf(settings).length > 0;
 }
 

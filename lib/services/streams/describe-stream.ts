@@ -19,11 +19,7 @@ import type { Groups, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { ignoreCorrupt, noneIfCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
-import {
-  explainRetention,
-  isLimited,
-  type RetentionExplanation,
-} from '../segments/explain-retention.ts';
+import { explainRetention, type RetentionExplanation } from '../segments/explain-retention.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { listCatalog } from '../shared/list-page.ts';
 import { streamNotFound, wrongKind } from '../shared/log-error.ts';
@@ -69,15 +65,25 @@ export async function describeStream(
   if (entry.settings.queue) throw wrongKind(name, 'queue', 'stream_not_found');
   const settings = effectiveSettings(entry.settings);
   const { streamId } = state;
-  const [usage, named, holders, deletion] = await Promise.all([
+  const [usage, named, deletion] = await Promise.all([
     log.usage(streamId),
     readableGroups(groups, streamId),
-    isLimited(settings) ? groups.holders(streamId).catch(noneIfCorrupt) : [],
     explainDeletion(components, name, state),
   ]);
   const nowMs = clock.nowMs();
   const isAged =
     (usage.oldest?.lastTimeMs ?? nowMs) <= nowMs - (settings.max_age ?? Number.POSITIVE_INFINITY);
+  const free = {
+    settings,
+    next: state.next,
+    bytes: state.bytes,
+    nowMs,
+    isAgeInDoubt: isAged && isAgeInDoubt(await uptime.load(), nowMs),
+    uptime: agesWithUptime(name) ? await uptime.load() : undefined,
+    holders: [],
+  };
+  const isOverLimit = explainRetention(usage.oldest, free).kept === 'due';
+  const holders = isOverLimit ? await groups.holders(streamId).catch(noneIfCorrupt) : [];
   return {
     ...describeEntry(entry),
     storedSettings: entry.settings,
@@ -87,15 +93,7 @@ export async function describeStream(
     bytes: usage.bytes,
     segments: usage.segments,
     oldestMs: usage.oldestMs ?? null,
-    retention: explainRetention(usage.oldest, {
-      settings,
-      next: state.next,
-      bytes: state.bytes,
-      nowMs,
-      isAgeInDoubt: isAged && isAgeInDoubt(await uptime.load(), nowMs),
-      uptime: agesWithUptime(name) ? await uptime.load() : undefined,
-      holders,
-    }),
+    retention: explainRetention(usage.oldest, { ...free, holders }),
     restores: state.restores,
     deletion,
     earlyEviction: earlyEviction(state, clock.nowMs()),

@@ -18,6 +18,7 @@ import {
 } from './clients.ts';
 import { COMMON, either, group, queue } from './delivery-scenarios.ts';
 import type { DeliveryStage } from './delivery-stage.ts';
+import { retain } from './removals.ts';
 
 /** Up to 0.7.0, every nack forwards at once, with the same steps. */
 async function forwardWithoutWaiting(stage: DeliveryStage): Promise<void> {
@@ -94,6 +95,18 @@ export const FORWARDING_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
       { work: work(['deadLetter']), clients: 4, rounds: 4 },
       { work: forwardWithoutWaiting, clients: 1, rounds: 6 },
       { work: redriveIfQueue, clients: 1, rounds: 3 },
+      { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'retaining-dead',
+    ...COMMON,
+    ...group(() => ({ max_attempts: 1 }), [1, 2, 3]),
+    pauseMsEnd: 100,
+    cast: [
+      { work: publish, clients: 2, rounds: 4 },
+      { work: work(['ack', 'deadLetter', 'deadLetter']), clients: 2, rounds: 5 },
+      { work: retain, clients: 2, rounds: 14 },
       { work: schedule, clients: 1, rounds: 4 },
     ],
   },

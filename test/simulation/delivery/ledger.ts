@@ -28,12 +28,11 @@ function attemptsOf({ row, claim }: Place): number {
   return (row?.failures ?? 0) + (row?.expiries ?? 0) + (claim?.expiries ?? 0);
 }
 
-/** SPEC T8 and Q10. A trim ignores groups, and a dead letter's plan can race with retention. */
+/** SPEC T8, T29 and Q10. A trim ignores groups. */
 function holdsRetention({ settings, log }: Source, { kind, row }: Place): boolean {
   if (settings.queue) return true;
   if (log.isTrimmed) return false;
-  if (kind === 'dead' || kind === 'copying')
-    return settings.retainRetries && settings.deadLetter !== undefined;
+  if (kind === 'dead' || kind === 'copying') return settings.deadLetter !== undefined;
   return settings.retainRetries ?? (row === undefined || row.line !== undefined);
 }
 
@@ -53,6 +52,8 @@ export class Ledger {
   readonly overflowed = new Set<string>();
   /** The messages that were ever in a plan of the outbox. */
   readonly #planned = new Set<string>();
+  /** Retention may have chosen these while they awaited a retry, and can drop them after they have died. */
+  readonly #unprotected = new Set<number>();
   readonly #sharedClaims = new SharedClaims();
   #next = 0;
   #state: GroupState;
@@ -114,7 +115,10 @@ export class Ledger {
     const was = before.get(at);
     const what = () => `${this.describe(at)} was ${was?.kind ?? 'gone'} and is ${place.kind}`;
     demand(isAlive(place) ? isAlive(was) : was !== undefined, 'CAME_BACK', what);
-    demand(at >= log.first || !holdsRetention(this.source, place), 'TRIMMED_WHILE_NEEDED', what);
+    const holds = holdsRetention(this.source, place);
+    if (!holds) this.#unprotected.add(at);
+    const isNeeded = holds && (isAlive(place) || !this.#unprotected.has(at));
+    demand(at >= log.first || !isNeeded, 'TRIMMED_WHILE_NEEDED', what);
     demand(place.kind !== 'leased' || !this.#isExcluded(at), 'DELIVERED_EXCLUDED', what);
     if (was.kind === 'leased' && this.#isCounted(was, place))
       demand(this.#mayCount(at, was, nowMs), 'RELEASE_COUNTED', what);

@@ -3,7 +3,7 @@ import type { Mutation } from './mutation.ts';
 
 const DROPS = 'lib/core/groups/plan-drops.ts';
 const FORWARD = 'lib/services/dead-letters/forward-dead.ts';
-const HOLDERS = 'lib/aws/groups/list-groups.ts';
+const HOLDERS = 'lib/aws/groups/lowest-held.ts';
 
 export const DROP_MUTATIONS: readonly Mutation[] = [
   {
@@ -119,21 +119,22 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
     what: 'trusts a scan of retries during which a row moved',
     scenario: 'retaining',
     seedsMax: 1_000,
-    patches: [
-      { file: HOLDERS, find: 'rowsVersionOf(after) === state.rowsVersion', replace: 'true' },
-    ],
+    patches: [{ file: HOLDERS, find: 'after.rowsVersion === state.rowsVersion', replace: 'true' }],
   },
   {
-    name: 'retries-with-old-state',
-    what: 'scans the rows again but keeps the first state, which lacks a new plan of dead letters',
-    scenario: 'dead-lettering',
-    seedsMax: 1_000,
+    name: 'dead-rows-unscanned',
+    what: 'lets retention pass a dead message that no plan has taken yet',
+    scenario: 'retaining-dead',
+    seedsMax: 100,
+    patches: [{ file: HOLDERS, find: 'mayHaveUncopied(entry.settings, state)', replace: 'false' }],
+  },
+  {
+    name: 'dead-rows-with-old-state',
+    what: 'scans the dead rows but keeps the first state, which lacks a new plan of dead letters',
+    scenario: 'retaining-dead',
+    seedsMax: 300,
     patches: [
-      {
-        file: HOLDERS,
-        find: 'afterPendingSeek(state), first);',
-        replace: 'afterPendingSeek(read), first);',
-      },
+      { file: HOLDERS, find: '    state = await currentState(search, state);', replace: '' },
     ],
   },
   {

@@ -1,5 +1,5 @@
 /**
- * Preloaded into `assist`. Kills the instance when it has uploaded an object and then written to the table, before it
+ * Preloaded into a function. Kills the instance when it has uploaded an object and then written to the table, before it
  * reads the result of that write. Only the instance that deletes the file in KILL_TICKET dies.
  */
 import { subscribe } from 'node:diagnostics_channel';

@@ -1,0 +1,109 @@
+/** Retention's scan of dead rows, while another process changes them (PROTOCOL T8). */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { decodeRowItem } from '../../../lib/aws/groups/row-item.ts';
+import { rowOffset } from '../../../lib/core/groups/delivery-row.ts';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { createMemoryObjects } from '../../simulation/memory-objects.ts';
+import { createMemoryTable } from '../../simulation/memory-table.ts';
+import { createApi } from '../../support/api.ts';
+import { declareGroup, nack, receive, redrive } from '../../support/groups/group-steps.ts';
+import { createStream } from '../../support/publish/publish-steps.ts';
+import { newQueue } from '../../support/queues/queue-steps.ts';
+import { publishEach } from '../../support/read/read-steps.ts';
+
+async function setUp(settings = {}) {
+  const aws = { table: createMemoryTable(), objects: createMemoryObjects() };
+  const open = (table) => {
+    const opened = createApi({ store: 'aws', aws: { ...aws, table } });
+    onTestFinished(() => opened.close());
+    return opened;
+  };
+  const api = open(aws.table);
+  await createStream(api);
+  await declareGroup(api, { dead_letter_queue: 'dead', ...settings });
+  const reject = async () => {
+    await publishEach(api, 1);
+    await nack(api, await receive(api), { terminal: true });
+  };
+  return {
+    api,
+    reject,
+    /** The next `reject` forwards this message too. */
+    async rejectUnforwarded() {
+      using _ = vi.spyOn(api.components.sweeps, 'run').mockRejectedValue(unavailableError('down'));
+      await reject();
+    },
+    /** `intercept` runs instead of each query of rows, and gets its number. */
+    async held(intercept) {
+      let count = 0;
+      const query = (range) => {
+        const send = () => aws.table.query(range);
+        return range.k.startsWith('H') ? intercept(send, count++) : send();
+      };
+      const { groups, log } = open({ ...aws.table, query }).components;
+      return (await groups.holders((await log.tail('s')).streamId))[0].committed;
+    },
+  };
+}
+
+/** As while the transaction that creates the row is only partly visible. */
+function hiding(page, offset) {
+  return { ...page, items: page.items.filter((item) => rowOffset(decodeRowItem(item)) !== offset) };
+}
+
+test.for([{}, { retain_retries: true }])(
+  'T29: with %j, messages that keep dying without a destination do not stop the scan',
+  async (settings) => {
+    const { reject, held } = await setUp(settings);
+    for (let count = 0; count < 3; count++) await reject();
+    expect(await held((send) => reject().then(send))).toBe(3);
+  },
+);
+
+test('T29: messages that keep dying hold nothing below the first uncopied one', async () => {
+  const { api, reject, rejectUnforwarded, held } = await setUp();
+  await newQueue(api, 'dead');
+  await reject();
+  await rejectUnforwarded();
+  expect(await held((send) => rejectUnforwarded().then(send))).toBe(1);
+});
+
+test('T29: a message that is redriven during the scan holds as a retry', async () => {
+  const { api, rejectUnforwarded, held } = await setUp({ retain_retries: true });
+  await rejectUnforwarded();
+  expect(await held((send, at) => (at === 0 ? redrive(api).then(send) : send()))).toBe(0);
+});
+
+test('T29: a retry that dies during the scan still holds', async () => {
+  const { api, held } = await setUp({ retain_retries: true, backoff: { base: 0 } });
+  await publishEach(api, 1);
+  await nack(api, await receive(api));
+  const claim = await receive(api);
+  vi.spyOn(api.components.sweeps, 'run').mockRejectedValue(unavailableError('down'));
+  expect(await held((send) => nack(api, claim, { terminal: true }).then(send))).toBe(0);
+});
+
+test('T29: a row without a destination holds until both scans have seen it', async () => {
+  const { reject, held } = await setUp();
+  await reject();
+  const committed = await held(async (send, at) => {
+    if (at > 0) return await send();
+    const page = hiding(await send(), 0);
+    await reject();
+    return page;
+  });
+  expect(committed).toBe(0);
+});
+
+test('T29: pages during which a whole plan passed prove nothing', async () => {
+  const { api, reject, rejectUnforwarded, held } = await setUp();
+  await newQueue(api, 'dead');
+  await rejectUnforwarded();
+  const committed = await held(async (send) => {
+    await reject();
+    const page = await send();
+    await rejectUnforwarded();
+    return page;
+  });
+  expect(committed).toBe(0);
+});
