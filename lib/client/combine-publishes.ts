@@ -5,6 +5,13 @@
 
 import { badAnswer, ClientError } from './client-error.ts';
 import { explainOlderServer } from './idempotency.ts';
+import {
+  canShareDelay,
+  delayedPartOf,
+  headersTextOf,
+  listIn,
+  SHARED_DELAYS_MAX,
+} from './internal/share-delayed.ts';
 import { nodeProcess } from './node-types.ts';
 import { type BatchEntry, encodeBatch, entryBytes, parseObject } from './publish-batch.ts';
 import { sharePause } from './retry.ts';
@@ -102,9 +109,8 @@ export class PublishCombiner {
 
   async publish(given: PublishCall): Promise<Result> {
     const { transport, isAllowed, headersOf } = this.#options;
-    // On a table, one request for several delayed messages takes twice the write capacity.
-    const isPlain = given.entries.length > 0 && !given.entries.some(({ delay }) => delay);
-    if (!isPlain || !isAllowed() || (isQueue(given) && alwaysDeadLettering.has(transport)))
+    const canShare = isDelayed(given) ? canShareDelay(given.entries) : given.entries.length > 0;
+    if (!canShare || !isAllowed() || (isQueue(given) && alwaysDeadLettering.has(transport)))
       return await sendPublish(transport, given);
     const clientHeaders = headersOf && (await headersOf(given.signal).catch(() => undefined));
     const call = { ...given, clientHeaders };
@@ -115,9 +121,10 @@ export class PublishCombiner {
   async #join(call: PublishCall): Promise<Result | undefined> {
     const { path, query, clientHeaders, entries, signal } = call;
     signal.throwIfAborted();
-    const key = JSON.stringify([path, query, clientHeaders]);
+    const delayedKind = isDelayed(call) && entries.map(headersTextOf);
+    const key = JSON.stringify([path, query, clientHeaders, delayedKind]);
     const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
-    const gathering = this.#gatheringWithRoom(key, entries.length, bytes);
+    const gathering = this.#gatheringWithRoom(key, call, bytes);
     gathering.messages += entries.length;
     gathering.bytes += bytes;
     let abort = () => {};
@@ -135,11 +142,11 @@ export class PublishCombiner {
     }
   }
 
-  #gatheringWithRoom(key: string, messages: number, bytes: number): Gathering {
+  #gatheringWithRoom(key: string, call: PublishCall, bytes: number): Gathering {
+    const othersMax = (isDelayed(call) ? SHARED_DELAYS_MAX : MESSAGES_MAX) - call.entries.length;
     const destination = this.#destinations.get(key) ?? { open: 0 };
     const { gathering: last } = destination;
-    if (last && last.messages + messages <= MESSAGES_MAX && last.bytes + bytes <= BYTES_MAX)
-      return last;
+    if (last && last.messages <= othersMax && last.bytes + bytes <= BYTES_MAX) return last;
     last?.leave?.();
     const gathering = { members: [], messages: 0, bytes: 0 };
     destination.gathering = gathering;
@@ -183,12 +190,14 @@ export class PublishCombiner {
         entries,
         signal: gathering.request.signal,
       });
-      if (Number(whole['stored']) + Number(whole['duplicates']) !== entries.length)
+      const held = listIn(whole, 'held').length;
+      if (Number(whole['stored']) + Number(whole['duplicates']) + held !== entries.length)
         throw badAnswer('the publish result does not account for every message');
       let from = 0;
       for (const { call, resolve } of members) {
-        resolve(partOf(whole, from, from + call.entries.length));
-        from += call.entries.length;
+        const to = from + call.entries.length;
+        resolve(isDelayed(call) ? delayedPartOf(whole, from) : partOf(whole, from, to));
+        from = to;
       }
     } catch (error) {
       recordOlderServer(transport, error);
@@ -202,6 +211,10 @@ function rejectAll(members: readonly Member[], error: unknown): void {
   const copies = members.map(() => copyOf(error));
   sharePause(copies);
   for (const [index, { reject }] of members.entries()) reject(copies[index]);
+}
+
+function isDelayed({ entries }: PublishCall): boolean {
+  return entries.some(({ delay }) => delay);
 }
 
 function isAborted({ call }: Member): boolean {

@@ -5,6 +5,7 @@ import { expect, test, vi } from 'vitest';
 import { isPlainFetch } from '../../lib/client/combine-publishes.ts';
 import { connect } from '../../lib/client/connect.ts';
 import { signedFetch } from '../../lib/client/lambda.ts';
+import { START_MS } from '../support/api.ts';
 import { problem, start, times } from './proxied-client.ts';
 
 const SIGNING = { region: 'eu-west-1', credentials: { accessKeyId: 'a', secretAccessKey: 'b' } };
@@ -26,6 +27,64 @@ test('P13: each call gets the result that it would get alone', async () => {
       stream_id: results[0].stream_id,
     });
   expect(together.posts).toHaveLength(1);
+});
+
+/** Without what differs between two services, or with the order of the calls. */
+function comparable({ tail: _tail, depth: _depth, stream_id: _id, ...result }) {
+  return JSON.parse(JSON.stringify(result, (name, value) => (name === 'id' ? '' : value)));
+}
+
+test.for(['stream', 'queue'])(
+  'P16: each delayed call to a %s gets the result and the warnings that it would get alone',
+  async (kind) => {
+    const message = (key, more?) => ({
+      text: key,
+      idempotencyKey: key,
+      deliverAt: START_MS + 60_000,
+      ...more,
+    });
+    const past = { deliverAt: START_MS - 1 };
+    const mistaken = { headers: { 'X-Delay': 1 } };
+    const calls = [
+      message('new'),
+      message('waiting'),
+      message('past', past),
+      message('moved', { deliverAt: START_MS + 90_000 }),
+      message('delivered', past),
+      message('new'),
+      message('also past', past),
+      message('mistaken', mistaken),
+      message('also mistaken', mistaken),
+    ];
+    const together = await start();
+    const alone = await start();
+    for (const rig of [together, alone])
+      await rig[kind].publish([message('waiting'), message('moved'), message('delivered', past)]);
+
+    const results = await times(calls.length, (at) => together[kind].publish(calls[at]));
+
+    for (const [at, call] of calls.entries())
+      expect(comparable(results[at])).toEqual(comparable(await alone[kind].publish(call)));
+    expect(results[5].already_held).toEqual(results[0].held);
+    expect(results.flatMap(({ warnings }, at) => (warnings ? at : []))).toEqual([3, 7, 8]);
+    // The set-up, one for each set of headers, and the two duplicates without an original.
+    expect(together.posts).toHaveLength(5);
+  },
+);
+
+test('P16: nine delayed calls share a request, and an invalid one fails alone', async () => {
+  const { queue, posts } = await start();
+  const publish = (key, timing) => queue.publish({ text: 'a', idempotencyKey: key, ...timing });
+  const results = await times(20, (at) => publish(at, at < 19 && { delay: '1h' }));
+  expect(posts).toHaveLength(4);
+  expect(new Set(results.flatMap(({ held }) => held.map(({ id }) => id))).size).toBe(19);
+
+  expect(
+    await Promise.allSettled([publish('a', { delay: 5 }), publish('b', { deliverAt: 'soon' })]),
+  ).toMatchObject([
+    { status: 'fulfilled' },
+    { reason: { details: { field: 'line 1.deliver_at' } } },
+  ]);
 });
 
 const wrapped = (...request) => fetch(...request);

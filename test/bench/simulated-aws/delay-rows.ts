@@ -12,6 +12,7 @@ import {
   steady,
   takeBack,
 } from './delay-load.ts';
+import { measureReminderLoop } from './reminder-load.ts';
 import { worstOfSeeds } from './seeds.ts';
 
 const SIZE = Number(process.env['VARVE_BENCH_SIZE'] ?? 1);
@@ -86,6 +87,11 @@ function* rows() {
       row(cancelInBatch, { rate, size: 1_000, seconds: 60 }),
     ];
   yield ['delays: calls, a count of one beside 20,000', row(countBeside, { count: 20_000 })];
+  yield [
+    'delays: calls, 50 keyed publishes under way',
+    ({ seed, overrides }) =>
+      measureReminderLoop({ seed, width: 50, seconds: 180 * SIZE, ...overrides }),
+  ];
   yield ['delays: calls, an idle hour', row(idleHour, {})];
 }
 

@@ -1,6 +1,6 @@
 /** The manual's reminders: single delayed publishes to a pushed queue, some of which are cancelled. */
 import assert from 'node:assert/strict';
-import { runTicking } from './api-function.ts';
+import { INVOKE_MS, invokeApp, runTicking, startApp } from './api-function.ts';
 import { sendAtRandom } from './arrivals.ts';
 import { createLiveStage, estimatedDollarsPerHour } from './live-stage.ts';
 import { EVENT_BYTES, eventRecord, handlePushes, idOf } from './numbered-events.ts';
@@ -75,6 +75,51 @@ export function measureReminders({ seed, perDay, cancelledPercent, hasKeys, seco
       'logged errors': stage.figures()['logged errors'],
       'dollars/day': 24 * modelled,
       'dollars/day, estimated': 24 * estimated,
+    };
+  }
+  return runTicking(stage, run, TICK_MS);
+}
+
+/** One client keeps `width` keyed publishes under way, for reminders that are due after the run. */
+export function measureReminderLoop({ seed, width, seconds }) {
+  const stage = createLiveStage(seed);
+  const { clock, sleep } = stage;
+  async function fetch(url, init) {
+    let result = null;
+    await sleep(INVOKE_MS);
+    await stage.request(async (_, instance) => {
+      instance.app ??= startApp(instance);
+      result = await invokeApp(instance.app, new URL(url), init);
+    });
+    return new Response(result.bytes, result);
+  }
+  // As for `signedFetch()`, so that calls can share a request.
+  fetch.signsFor = undefined;
+  const queue = stage.client({ fetch }).queue('reminders');
+  const deliverAt = clock.nowMs() + 24 * HOUR_MS;
+  const ids = new Set();
+  let sent = 0;
+  let slowestMs = 0;
+
+  async function keepPublishing() {
+    while (clock.elapsedMs() < 1_000 * seconds) {
+      const beganMs = clock.elapsedMs();
+      const message = { text: 'a'.repeat(EVENT_BYTES), deliverAt, idempotencyKey: sent++ };
+      const { held, already_held = [] } = await queue.publish(message);
+      ids.add([...held, ...already_held][0].id);
+      slowestMs = Math.max(slowestMs, clock.elapsedMs() - beganMs);
+    }
+  }
+
+  async function run() {
+    await queue.declare();
+    await Promise.all(Array.from({ length: width }, keepPublishing));
+    assert.equal(ids.size, sent, 'distinct ids');
+    return {
+      'publishes/s': (1_000 * sent) / clock.elapsedMs(),
+      'dollars/million': (1e6 * stage.dollars()) / sent,
+      'slowest call s': slowestMs / 1_000,
+      'logged errors': stage.figures()['logged errors'],
     };
   }
   return runTicking(stage, run, TICK_MS);

@@ -33,18 +33,16 @@ class SlotStage extends PushStage {
     super(world, options);
     this.pushInvocations = [1, 1, 2, 8][this.chance.below(4)];
     world.table.watch(({ key: { k, s }, before, after }) => {
-      if (before?.h?.S && Number(before.l?.N) <= this.nowMs()) this.#holders.delete(before.h.S);
-      // A late invocation can take the place of a holder that has not begun.
-      if (
-        this.lateMs > 0 &&
-        before?.h?.S &&
-        before.h.S !== before.r?.S &&
-        after?.h?.S !== before.h.S
-      )
-        this.#holders.delete(before.h.S);
+      if (before?.h?.S && this.#hasLostSlot(before, after)) this.#holders.delete(before.h.S);
       if (k.startsWith('WS') && after && after.h.S !== before?.h.S) this.#holders.add(after.h.S);
       if (k.startsWith('W')) this.stored[after ? 'add' : 'delete'](k.startsWith('WS') ? k : s);
     });
+  }
+
+  /** A late invocation can take the place of a holder that has not begun. */
+  #hasLostSlot({ h, l, r }, after): boolean {
+    const isReplaced = this.lateMs > 0 && h.S !== r?.S && h.S !== after?.h?.S;
+    return isReplaced || Number(l?.N) <= this.nowMs();
   }
 
   get unhandled() {
