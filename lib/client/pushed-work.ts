@@ -138,7 +138,9 @@ interface Listed {
 /** A `Nack` is otherwise silent, so a reason that the server leaves out would be lost. */
 function reportExcessReasons(listed: readonly Listed[], warn: Warn): void {
   const kinds = listed.map(({ message, fields }) => JSON.stringify([message.attempt, fields]));
-  if (new Set(kinds).size <= PUSH_REJECTIONS_MAX) return;
+  // Each delay has its own record anyway, so jitter alone loses no reason.
+  const delays = new Set(listed.map(({ fields }) => fields.delay));
+  if (new Set(kinds).size <= Math.max(PUSH_REJECTIONS_MAX, delays.size)) return;
   const lines = listed
     .filter(({ fields }) => !fields.unstarted)
     .map(({ message, fields }) => {

@@ -50,13 +50,17 @@ test('LR29: a negative fraction is still a failure', async ({ api }) => {
   expect(await group.describe()).toMatchObject({ dead: 1 });
 });
 
-test('LR29: a pushed handler reports the delay', async ({ api }) => {
-  const queue = clientOf(api).queue('q');
-  const handler = queue.handler(() => {
-    throw new Nack('later', { delay: 60_000.37 });
+test('LR29: a pushed handler reports each delay, without a warning', async ({ api }) => {
+  const warnings = [];
+  const queue = clientOf(api, { onWarning: (text) => warnings.push(text) }).queue('q');
+  const handler = queue.handler((message) => {
+    throw new Nack('later', { delay: message.json() - 0.63 });
   });
-  const { batchItemFailures } = await handler(pushEvent({ text: 'a' }, { queue }));
-  expect(batchItemFailures).toMatchObject([{ delay: 60_001 }]);
+  const delays = Array.from({ length: 20 }, (_, at) => 60_000 + at);
+  const messages = delays.map((json) => ({ json }));
+  const { batchItemFailures } = await handler(pushEvent(messages, { queue }));
+  expect(batchItemFailures.map(({ delay }) => delay)).toEqual(delays);
+  expect(warnings).toEqual([]);
 });
 
 test('LR29: publishes, schedules, selections and reads round up', async ({ api }) => {
