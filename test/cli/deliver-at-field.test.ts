@@ -1,6 +1,8 @@
 /** `varve publish --deliver-at-field`, on the AWS store in memory. */
+
 import { PassThrough } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { DateColumn } from '../../lib/cli/input/date-column.ts';
 import { rowTime } from '../../lib/cli/input/row-time.ts';
 import { LARGE_CACHE_VALUES_MAX } from '../../lib/core/log/deduplication.ts';
 import { createApi, START_MS } from '../support/api.ts';
@@ -54,7 +56,9 @@ test.for([
   ['2027-10-31 02:30+01:00', '2027-10-31T01:30Z'],
   ['2027-10-31 03:00', '2027-10-31T02:00Z'],
 ])('L28: in Berlin, %j is %s', ([cell, time]) => {
-  expect(rowTime(cell, BERLIN, START_MS)).toBe(new Date(time).toISOString());
+  expect(rowTime(cell, { ...BERLIN, dates: new DateColumn() }, START_MS)).toBe(
+    new Date(time).toISOString(),
+  );
 });
 
 test.for([
@@ -77,10 +81,14 @@ test.for([
   ['2027-11-07 01:30', '-02:30 for the first or -03:30', { timezone: 'America/St_Johns' }],
   ['2027-03-04 09:00', 'add --timezone', { timezone: undefined }],
 ])('L29: %j is refused: %s', ([cell, problem, field]) => {
-  expect(() => rowTime(cell, { ...BERLIN, ...field }, START_MS)).toThrow(problem);
+  expect(() => rowTime(cell, { ...BERLIN, dates: new DateColumn(), ...field }, START_MS)).toThrow(
+    problem,
+  );
 });
 
 test.for([
+  ['--date-order dmy', '--date-order needs --deliver-at-field'],
+  ['--deliver-at-field at --date-order us', 'dmy, mdy, ymd'],
   ['--timezone UTC', '--timezone needs --deliver-at-field'],
   ['--deliver-at-field at --timezone BST', 'IANA name'],
   ['--deliver-at-field at --delay 1h', 'cannot be used with'],
@@ -176,4 +184,75 @@ test('L31: a row is sent while its pipe stays open', async () => {
   await expect.poll(() => sizes, { timeout: 20_000 }).toEqual([1]);
   pipe.end();
   expect((await run).out).toBe('0 stored, 1 delayed');
+});
+
+/** The day of the last date, read after the others. */
+function lastDay(cells, order) {
+  const field = { path: 'at', timezone: 'UTC', dates: new DateColumn(order) };
+  return cells.map((cell) => rowTime(`${cell} 9:00`, field, START_MS).slice(0, 10)).at(-1);
+}
+
+test.for([
+  [['3/25/2030', '4/2/2030']],
+  [['25/03/2030', '25.03.2030', '2030-03-26', '02/04/2030']],
+  [['3/25/2030', '02.04.2030']],
+  [['April 2, 2030']],
+  [['Tuesday, April 2nd, 2030 at']],
+  [['Tue 2 apr. 2030']],
+  [['02-APR-2030']],
+  [['2030-Apr-02']],
+  [['4/2/2030'], 'mdy'],
+  [['04.02.30'], 'mdy'],
+  [['30/4/2'], 'ymd'],
+  [['2030/04/02'], 'ymd'],
+  [['2030-04-02'], 'dmy'],
+  [['2-Apr-30'], 'mdy'],
+  [['30-Apr-02'], 'ymd'],
+  [['Apr 2, 30'], 'dmy'],
+])('L32 L33: %j ends on April 2, with the order %s', ([cells, order]) => {
+  expect(lastDay(cells, order)).toBe('2030-04-02');
+});
+
+test.for([
+  [['4/2/2030'], 'add --date-order'],
+  [['25.03.2030', '3/3/2030', '25 March 2030', '4/2/2030'], 'add --date-order'],
+  [['3/25/2030', '25/3/2030', '4/2/2030'], 'both orders'],
+  [['3/25/2030', '3/26/30'], 'add --date-order'],
+  [['25-Mar-30'], 'add --date-order'],
+  [['25 mars 2030'], 'English month name'],
+  [['2 Ju 2030'], 'English month name'],
+  [['March 2030'], 'English month name'],
+  [['April 31, 2030'], 'not a valid time'],
+  [['25.03.2030'], 'does not fit --date-order mdy', 'mdy'],
+  [['2030/04/02'], 'does not fit --date-order dmy', 'dmy'],
+  [['02/04/2030'], 'does not fit --date-order ymd', 'ymd'],
+  [['2/4/3'], 'does not fit --date-order dmy', 'dmy'],
+])('L32 L33: the last of %j is refused: %s', ([cells, problem, order]) => {
+  expect(() => lastDay(cells, order)).toThrow(problem);
+});
+
+test.for([
+  ['', '3/25/2030 14:30', '4/2/2030 0:15'],
+  [' --date-order mdy', '03/25/30 02:30 PM', '04/02/30 12:15 AM'],
+  [' --date-order dmy', '25/03/30 14:30', '02/04/30 00:15'],
+  [' --date-order dmy', '25.03.30 14:30', '02.04.30 00:15'],
+])('L32 L33: publish%s schedules %s and %s', async ([flag, first, second]) => {
+  const { api, publish } = start();
+  await publish(KEYED_CSV + flag, [`id,at\n1,${first}\n`, `2,${second}\n`]);
+
+  expect((await listHeld(api)).map(({ due }) => due)).toEqual(
+    ['2030-03-25T13:30Z', '2030-04-01T22:15Z'].map(Date.parse),
+  );
+});
+
+test.for([
+  ['3/25/30 9:00', /row 3: .* does not fit --date-order dmy.* 1 delayed/],
+  ['47567.375', /row 3: .* too small/],
+])('L33: with --date-order dmy, %s stops at its row', async ([cell, problem]) => {
+  const { publish } = start();
+  const { err } = await publish(`${KEYED_CSV} --date-order dmy`, [
+    `id,at\n1,25/3/30 9:00\n2,${cell}`,
+  ]);
+
+  expect(err).toMatch(problem);
 });

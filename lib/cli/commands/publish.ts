@@ -17,6 +17,7 @@ import {
   MESSAGE_BYTES_MAX,
   MESSAGES_PER_REQUEST_MAX,
 } from '../../wire/request-limits.ts';
+import { DATE_ORDERS, DateColumn, type DateOrder } from '../input/date-column.ts';
 import { type BodyLine, fullBatches } from '../input/full-batches.ts';
 import { syntaxError, tooLarge } from '../input/json-records.ts';
 import { firstCharacter, looksLikeJson, withoutBom } from '../input/lines.ts';
@@ -69,6 +70,7 @@ interface Options {
   readonly deliverAt?: number | string;
   readonly deliverAtField?: string;
   readonly timezone?: string;
+  readonly dates: DateColumn;
   readonly publisher?: string;
 }
 
@@ -112,7 +114,7 @@ export function addPublish(program: Command, context: Context): void {
     .action((target, messages: string[], flags) => {
       const isArguments = messages.length > 0 && messages.join() !== '-';
       if (isArguments && flags.file) throw new UsageError('pass either messages or --file');
-      const options = { target, ...flags, format: formatOf(flags) };
+      const options = { target, ...flags, format: formatOf(flags), dates: dateColumnOf(flags) };
       if (isArguments && /^(?:records|csv|tsv)$/.test(options.format))
         throw new UsageError(`--format ${options.format} reads --file or standard input`);
       checkTimezone(options);
@@ -155,6 +157,11 @@ function withMessageOptions(command: Command): Command {
       ).conflicts(['delay', 'deliverAt']),
     )
     .option('--timezone <name>', 'for times in that field without a zone, such as Europe/Berlin')
+    .addOption(
+      new Option('--date-order <order>', 'for dates in that field such as 03/04/30').choices(
+        DATE_ORDERS,
+      ),
+    )
     .option('--priority <number>', 'the priority in a priority queue', integer)
     .option('--expiration <duration>', 'how long a message may wait in a queue', milliseconds);
 }
@@ -178,6 +185,12 @@ function checkIdempotencyKey({ idempotencyKey: key }: Options, isSingle: boolean
     throw new UsageError(
       '--idempotency-key identifies one message, so pass one argument, or input with --format json or raw; for many messages, use --idempotency-key-field',
     );
+}
+
+function dateColumnOf(flags: { dateOrder?: DateOrder; deliverAtField?: string }): DateColumn {
+  if (flags.dateOrder !== undefined && flags.deliverAtField === undefined)
+    throw new UsageError('--date-order needs --deliver-at-field');
+  return new DateColumn(flags.dateOrder);
 }
 
 function checkTimezone({ timezone, deliverAtField }: Options): void {
@@ -329,9 +342,10 @@ function messageOf(
 }
 
 function deliverAtOf(body: Buffer, options: Options): Options['deliverAt'] {
-  const { deliverAt, deliverAtField: path, timezone } = options;
+  const { deliverAt, deliverAtField: path, timezone, dates } = options;
   if (path === undefined) return deliverAt;
-  return rowTime(keyOf(body, path, '--deliver-at-field') ?? '', { path, timezone }, Date.now());
+  const cell = keyOf(body, path, '--deliver-at-field') ?? '';
+  return rowTime(cell, { path, timezone, dates }, Date.now());
 }
 
 function contentOf(body: Buffer, format: Format): OutgoingMessage & { readonly body: Buffer } {
