@@ -6,15 +6,27 @@ import type { ServerResponse } from 'node:http';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import type { EventBytes, LiveBody, WriteEvent } from '../shared/response.ts';
 
+/** After this much silence, TCP checks that the reader's machine is still there. */
+const PROBE_AFTER_MS = 60_000;
+
 /** Call after `writeHead`. Never rejects; an error destroys the connection. */
 export async function writeLive(outgoing: ServerResponse, body: LiveBody): Promise<void> {
   outgoing.flushHeaders();
+  keepOpenWhileQuiet(outgoing);
   try {
     await writeLivePieces(outgoing, body, (event) => writeEvent(outgoing, event));
     outgoing.end();
   } catch {
     outgoing.destroy();
   }
+}
+
+/** Lines have no pings. With a listener, the server's idle timeout no longer destroys the socket itself (SPEC LR30). */
+function keepOpenWhileQuiet(outgoing: ServerResponse): void {
+  outgoing.req.socket.setKeepAlive(true, PROBE_AFTER_MS);
+  outgoing.on('timeout', () => {
+    if (outgoing.writableLength > 0) outgoing.destroy();
+  });
 }
 
 /**

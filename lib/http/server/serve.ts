@@ -22,7 +22,7 @@ const HEADERS_BYTES_MAX = URL_BYTES_MAX + 128 * 1024;
 const REQUEST_MS_MAX = 60_000;
 /** Longer than common proxies keep an idle connection, so that they close first. */
 const KEEP_ALIVE_MS = 75_000;
-/** Idle socket timeout. Long polls last at most 20 s, and event streams ping more often. */
+/** Idle socket timeout. Long polls last at most 20 s, and a live read ends only if it has unsent bytes. */
 const IDLE_TIMEOUT_MS = 60_000;
 /** Grace period for in-flight requests at shutdown. */
 const CLOSE_MS_MAX = 5_000;

@@ -48,7 +48,7 @@ const PLAIN_PRODUCER = `
 
 const PAGE = `
   import { connect } from './lib/client/connect.ts';
-  const { url, token } = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+  const { url, token, from = 0 } = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
   const bills = connect({ url, token }).stream('bills');
   const state = (window.state = { keys: [], errors: [], earlier: [], live: '' });
   window.followLines = async () => {
@@ -60,7 +60,7 @@ const PAGE = `
   };
   for (;;) {
     try {
-      for await (const { key } of bills.follow({ from: 0 })) state.keys.push(key);
+      for await (const { key } of bills.follow({ from: Number(from) })) state.keys.push(key);
     } catch (error) {
       state.errors.push(error.code);
       if (error.code !== 'stream_recreated' || state.errors.length > 1) break;
@@ -132,7 +132,7 @@ async function openPage(nginx: Nginx, url: string) {
   // If it merely ignored certificate errors, Chromium would cache nothing.
   const browser = await launchChromium([`--ignore-certificate-errors-spki-list=${nginx.keyHash}`]);
   onTestFinished(() => browser.close());
-  const page = await browser.newPage();
+  const page = await (await browser.newContext()).newPage();
   const login = new URLSearchParams({ url, token: await sign({ scope: 'view:*/bills' }) });
   await page.goto(`http://127.0.0.1:${site.address().port}/#${login}`, { waitUntil: 'commit' });
   return page;
@@ -182,6 +182,20 @@ test('A19 A20 LR26 LR27: a producer, a page and a monitor work through nginx', {
   await bills.publish({ key: 'live', text: 'at once' });
   keys.push('live');
   await state().toMatchObject({ keys, live: 'at once\n' });
+
+  // Over HTTP/1.1, the tabs would share six connections.
+  const tabs = [];
+  while (tabs.length < 6) {
+    const tab = await page.context().newPage();
+    tabs.push(tab);
+    await tab.goto(page.url().replace('#', '#from=-1&'), { waitUntil: 'commit' });
+    await eventually(() => tab.evaluate('window.state?.keys')).toEqual(['live']);
+  }
+  await bills.publish({ key: 'to all', text: 'a' });
+  keys.push('to all');
+  for (const tab of [page, ...tabs])
+    await eventually(() => tab.evaluate('state.keys.at(-1)')).toBe('to all');
+  for (const tab of tabs) await tab.close();
 
   await server.stopServer();
   await eventually(() => nginx.requests().some(({ status }) => status === 502)).toBe(true);

@@ -2,7 +2,8 @@ import { getEventListeners, once } from 'node:events';
 import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { expect, test } from 'vitest';
+import { setImmediate } from 'node:timers/promises';
+import { expect, test, vi } from 'vitest';
 import { writeLive } from '../../../lib/http/read/live-body.ts';
 
 /** Serves one live body, and returns everything that a raw client receives after the headers. */
@@ -51,4 +52,29 @@ test('LR5: small events wait for a client that does not read, and continue when 
 
   expect(await blocked.promise).toBe(true);
   expect(body.slice(-14)).toBe('4\r\nlast\r\n0\r\n\r\n');
+});
+
+test('LR30: the idle timeout spares a quiet reader, and drops it once it takes nothing', async () => {
+  await using server = createServer();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const reader = connect(server.address().port, '127.0.0.1').pause();
+  using _ = { [Symbol.dispose]: () => reader.destroy() };
+  reader.write('GET / HTTP/1.1\r\nhost: localhost\r\n\r\n');
+  const [{ socket }, outgoing] = await once(server, 'request');
+  const probing = vi.spyOn(socket, 'setKeepAlive');
+  const published = Promise.withResolvers();
+  const ended = writeLive(outgoing.writeHead(200), {
+    closing: new AbortController().signal,
+    async run(signal, write) {
+      await published.promise;
+      while (!signal.aborted) await (write(LARGE) ?? setImmediate());
+    },
+  });
+
+  await once(socket.setTimeout(20), 'timeout');
+  expect(socket.destroyed).toBe(false);
+  expect(probing).toHaveBeenCalledWith(true, 60_000);
+  published.resolve();
+  await ended;
+  expect(socket.destroyed).toBe(true);
 });
