@@ -26,6 +26,7 @@ export function ErrorTypes({ shown, load, redrive }: Source): VNode {
       <p>
         <code>{type}</code>
       </p>
+      <p>This includes those that the list of messages does not show.</p>
     </Action>
   );
   return (

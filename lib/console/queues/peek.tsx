@@ -95,7 +95,7 @@ export function Peek({ info: { name, ready, retrying, type } }: { info: QueueInf
             title={`Message ${selected.offset}`}
             tools={
               <>
-                <MessageActions name={name} message={selected} />
+                <MessageActions key={at} name={name} message={selected} />
                 <a href={withQuery({ at: '' })}>Close</a>
               </>
             }

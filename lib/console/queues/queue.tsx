@@ -104,7 +104,10 @@ function Redrive({ name }: { name: string }): VNode {
         })
       }
     >
-      <p>Waiting messages leave this queue and are delivered again.</p>
+      <p>
+        Waiting messages leave this queue and are delivered again, including those that a search
+        hides.
+      </p>
       <Input label="Only with this reason" name="reason" placeholder="Any reason" />
       <Input label="To this queue" name="to" placeholder="The queue that each died in" />
       <Input

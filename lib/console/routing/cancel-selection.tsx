@@ -8,7 +8,14 @@ import { useLook } from '../shared/delayed-look.tsx';
 import { Action } from '../shared/forms.tsx';
 import { client } from '../shared/session.ts';
 
-export function CancelSelection({ selection }: { selection: DelayedSelection }): VNode | null {
+interface Props {
+  selection: DelayedSelection;
+  /** The selection's times, as the filter shows them. */
+  times: string;
+  disabled: boolean;
+}
+
+export function CancelSelection({ selection, times, disabled }: Props): VNode | null {
   const { stream, queue, exchange, superStream, ...ranges } = selection;
   const name = stream ?? queue ?? exchange ?? superStream;
   // It outlasts a failure, so that the next attempt continues the same run.
@@ -31,7 +38,9 @@ export function CancelSelection({ selection }: { selection: DelayedSelection }):
       tone="danger"
       title={`Cancel ${isAll ? 'all' : 'the selected'} delayed messages of ${name}?`}
       run={run}
+      disabled={disabled}
     >
+      {times && <p>{times}</p>}
       <Preview selection={selection} />
       {progress && (
         <p>

@@ -141,6 +141,7 @@ interface ActionProps {
   label: string;
   title: string;
   tone?: 'primary' | 'danger';
+  disabled?: boolean;
   /** Returns the confirmation to show. */
   run: (values: Values) => Promise<string>;
   children: Children;
@@ -151,7 +152,12 @@ export function Action(props: ActionProps): VNode {
   const [isOpen, setOpen] = useState(false);
   return (
     <>
-      <button type="button" class={props.tone} onClick={() => setOpen(true)}>
+      <button
+        type="button"
+        class={props.tone}
+        disabled={props.disabled}
+        onClick={() => setOpen(true)}
+      >
         {props.label}
       </button>
       {isOpen && <Dialog {...props} onClose={() => setOpen(false)} />}

@@ -137,3 +137,43 @@ test('A19: the overview shows a held group of a super stream whose partitions ar
   await press(page, 'Sign in');
   await textOf(page.locator('main')).toMatch(/Needs attention.*clicks \/ count.*held/s);
 });
+
+test('L34: cancels only the selection that the filter shows', async ({ page, url, varve }) => {
+  const march = `${new Date().getFullYear() + 2}-03`;
+  await varve.queue('mail').declare();
+  await varve
+    .queue('mail')
+    .publish([4, 5, 6].map((day) => ({ text: 'm', deliverAt: `${march}-0${day}T12:00Z` })));
+  const canCancel = () =>
+    expect.poll(() => page.getByRole('button', { name: 'Cancel all selected' }).isEnabled());
+  await page.goto(`${url}/#/delayed?queue=mail`);
+  await page.getByLabel('Due from').fill(`${march}-05`);
+  await press(page, 'Apply');
+  await canCancel().toBe(true);
+
+  await page.getByLabel('Due until').fill(`${march}-06`);
+  await canCancel().toBe(false);
+  // The typed time outlasts the change of the URL.
+  await page.goBack();
+  await expect.poll(() => page.getByLabel('Due from').inputValue()).toBe('');
+  await canCancel().toBe(false);
+
+  await page.getByLabel('Due from').fill(`${march}-05`);
+  await press(page, 'Apply');
+  await press(page, 'Cancel all selected');
+  await textOf(page.getByRole('dialog')).toContain(`Due from ${march}-05. Due until ${march}-06.`);
+  await press(page.getByRole('dialog'), 'Cancel all selected');
+  await textOf(page.getByRole('status')).toMatch(/^Cancelled 1 message;/);
+  expect(await varve.delayed.count({ queue: 'mail' })).toBe(2);
+});
+
+test('an open dialog does not pass to another message', async ({ page, url, varve }) => {
+  await varve.queue('mail').declare();
+  await varve.queue('mail').publish([{ text: 'a' }, { text: 'b' }]);
+  for (const at of [0, 1]) await page.goto(`${url}/#/queues/mail/messages?at=${at}`);
+  await press(region(page, 'Message 1'), 'Discard message');
+  await page.getByRole('dialog').waitFor();
+  await page.goBack();
+
+  await expect.poll(() => page.getByRole('dialog').count()).toBe(0);
+});
