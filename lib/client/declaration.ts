@@ -20,20 +20,23 @@ const FORMS = {
   stream: {
     evidence: ['stream_id'],
     reported:
-      'stream_id first next messages bytes segments oldest held_by retention groups early_eviction restores deletion',
+      'stream_id first next messages bytes segments oldest held_by retention groups early_eviction restores deletion delayed',
   },
-  superStream: { evidence: ['super_stream_id'], reported: 'super_stream_id partition_count' },
+  superStream: {
+    evidence: ['super_stream_id'],
+    reported: 'super_stream_id partition_count messages',
+  },
   queue: {
     evidence: ['queue_id'],
     reported:
-      'queue_id mqtt_subscription published depth ready retrying unacknowledged dead_lettering dropped members oldest oldest_age_ms retained_bytes recent_drop early_eviction waiting_keys_full top_keys push failing_head',
+      'queue_id mqtt_subscription published depth ready retrying unacknowledged dead_lettering dropped members oldest oldest_age_ms retained_bytes recent_drop early_eviction waiting_keys_full top_keys push failing_head delayed',
   },
   group: {
     evidence: ['settings name created_at', 'settings lag inflight deferred'],
     reported:
       'stream super_stream group_id committed claimed lag ready inflight deferred dead dropped waiting_keys_full top_keys oldest push members partitions dead_left_behind clamped',
   },
-  exchange: { evidence: ['exchange_id'], reported: 'exchange_id' },
+  exchange: { evidence: ['exchange_id'], reported: 'exchange_id binding_count' },
   binding: { evidence: ['properties_key'], reported: 'properties_key source' },
   policy: { evidence: ['name pattern definition apply_to priority'], reported: 'rollout' },
   schedule: { evidence: ['state next last missed'], reported: 'state error next last missed' },
@@ -48,6 +51,7 @@ const REPORT_FIELDS: Readonly<Record<string, string>> = {
   push: 'state',
   status: 'state',
   retention: 'kept',
+  delayed: 'count',
 };
 
 export function isDescription(kind: keyof typeof FORMS, given: object): boolean {
