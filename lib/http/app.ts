@@ -155,7 +155,7 @@ const fallbackRouter = lazy((): Router<Endpoint> => {
     const allow = allowed(path);
     router.add(METHOD_NAME_ALL, path, {
       template: pathTemplate(path),
-      run: (request) => otherMethod(request, allow),
+      run: (request) => otherMethod(request, path, allow),
     });
   }
   // Another product's API, so the OpenAPI document leaves it out.
@@ -229,15 +229,16 @@ function allowed(path: string): string {
   return [...methods, ...(methods.includes('GET') ? ['HEAD'] : []), 'OPTIONS'].join(', ');
 }
 
-function otherMethod(request: RouteRequest, allow: string): PlainResponse {
+function otherMethod(request: RouteRequest, path: string, allow: string): PlainResponse {
   checkRequest(request);
   if (request.raw.method === 'OPTIONS') {
     const preflight = request.crossOrigin.preflightHeaders(request.raw.headers, allow);
     return emptyResponse(request, { allow, ...preflight });
   }
 
+  const hint = request.raw.method === 'POST' ? postHint(path) : '';
   const problem = new LogError(
-    `method ${request.raw.method} is not allowed on this path; use ${allow}`,
+    `method ${request.raw.method} is not allowed on this path; use ${allow}${hint}`,
     {
       code: 'method_not_allowed',
       details: { allow },
@@ -245,6 +246,18 @@ function otherMethod(request: RouteRequest, allow: string): PlainResponse {
   );
   const response = problemResponse(problem, request);
   return { ...response, headers: { ...response.headers, allow } };
+}
+
+/** Other APIs create by a POST to the list, and publish by a POST to the resource. */
+function postHint(path: string): string {
+  for (const route of ROUTES) {
+    const rest = route.path.startsWith(path) ? route.path.slice(path.length) : '';
+    if (route.permission === 'write' && /^\/\w+$/.test(rest))
+      return `. To publish, POST ${pathTemplate(route.path)}`;
+    if (route.method === 'PUT' && /^\/:\w+$/.test(rest))
+      return `. To create one, PUT ${pathTemplate(route.path)}`;
+  }
+  return '';
 }
 
 function noRoute(request: RouteRequest): PlainResponse {

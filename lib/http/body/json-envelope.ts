@@ -1,4 +1,5 @@
 /** `application/json`: an envelope with `messages`, or plain JSON as webhooks and log shippers send it (SPEC IN10). */
+
 import { MESSAGES_PER_REQUEST_MAX } from '../../core/log/limits.ts';
 import { quote } from '../../core/quote.ts';
 import {
@@ -16,6 +17,7 @@ import {
 } from '../../wire/json-text.ts';
 import { bufferOf, exactValue, isArrayAt, isObjectAt, jsonSequence, pieceOf } from './json-body.ts';
 import { addMessageObject } from './message-object.ts';
+import { addJson } from './plain-json.ts';
 import type { PublishBuilder } from './publish-builder.ts';
 import type { ParsedPublish } from './publish-options.ts';
 import { PUBLISH_OPTIONS, parseEnvelopeOptions } from './publish-options.ts';
@@ -143,10 +145,6 @@ function addMessageObjects(
   elements.forEach((piece, index) => {
     addMessageObject(builder, { source, piece, fieldPath: `messages[${index}]` });
   });
-}
-
-function addJson(builder: BatchBuilder, body: Uint8Array, fieldPath: string): void {
-  builder.add({ body, contentType: 'application/json', isJson: true }, fieldPath);
 }
 
 function mistakenEnvelope(field: string, problem: string): LogError {

@@ -5,6 +5,7 @@
 
 import { bufferOf, jsonSequence, pieceOf } from './json-body.ts';
 import { addMessageObject } from './message-object.ts';
+import { addJson } from './plain-json.ts';
 import { PublishBuilder } from './publish-builder.ts';
 import type { ParsedPublish } from './publish-options.ts';
 
@@ -12,7 +13,7 @@ export function parseNdjson(source: Uint8Array, builder = new PublishBuilder()):
   for (const { number, start, end } of splitLines(source)) {
     const fieldPath = `line ${number}`;
     for (const body of jsonSequence(source.subarray(start, end), fieldPath, number)) {
-      builder.add({ body, contentType: 'application/json', isJson: true }, fieldPath);
+      addJson(builder, body, fieldPath);
     }
   }
   return { built: builder.finish(), options: {} };

@@ -43,6 +43,17 @@ const OTHER_FIELDS = new Set([
   'redelivered',
 ]);
 
+/** The client's names for these fields. */
+const CLIENT_FIELDS: ReadonlyMap<string, string> = new Map([
+  ['delay', 'delay_ms'],
+  ['delayMs', 'delay_ms'],
+  ['deliverAt', 'deliver_at'],
+  ['routingKey', 'routing_key'],
+  ['contentType', 'content_type'],
+  ['publishingId', 'publishing_id'],
+  ['idempotencyKey', 'idempotency_key'],
+]);
+
 const DEFAULT_TYPES = {
   json: 'application/json',
   text: 'text/plain; charset=utf-8',
@@ -136,13 +147,23 @@ class MessageFields {
   }
 }
 
+export function isBodyField(name: string): boolean {
+  return BODY_FIELDS.some((bodyField) => bodyField === name);
+}
+
+/** The field of a message that has this name, in the API or in the client. */
+export function intendedField(name: string): string | undefined {
+  return OTHER_FIELDS.has(name) || isBodyField(name) ? name : CLIENT_FIELDS.get(name);
+}
+
 function rejectUnknown(name: string, fieldPath: string): void {
-  if (OTHER_FIELDS.has(name) || BODY_FIELDS.some((bodyField) => bodyField === name)) return;
+  const intended = intendedField(name);
+  if (intended === name) return;
   const field = `${fieldPath}.${name.slice(0, 64)}`;
-  throw invalid(
-    field,
-    `unknown field ${field}; put the body in json, text or base64, and custom data in headers`,
-  );
+  const advice = intended
+    ? `use ${intended}`
+    : 'put the body in json, text or base64, and custom data in headers';
+  throw invalid(field, `unknown field ${field}; ${advice}`);
 }
 
 function body(fields: MessageFields, kind: (typeof BODY_FIELDS)[number]): Uint8Array {

@@ -38,12 +38,6 @@ const PREFIXED_DELAY = PREFIX + DELAY_HEADER;
 
 const PARAMETERS = ['key', 'routing_key', 'delay', 'delay_ms', 'deliver_at'] as const;
 
-/** A push call has these headers, but a publish takes their values as parameters. */
-const PUSHED_KEYS = [
-  { header: 'Varve-Key', parameter: 'key' },
-  { header: 'Varve-Routing-Key', parameter: 'routing_key' },
-] as const;
-
 export interface PublishContext {
   readonly headers: RequestHeaders;
   readonly query: PublishQuery;
@@ -67,7 +61,6 @@ export class PublishBuilder extends BatchBuilder {
     this.warnings = warnings;
     this.#query = query;
     this.#headers = messageHeaders(headers);
-    if (headers !== undefined) checkPushedKeys({ headers, query, warnings });
     this.#defaults = {
       ...(query.key !== undefined && { key: query.key }),
       ...(query.routing_key !== undefined && { routingKey: query.routing_key }),
@@ -166,17 +159,6 @@ export class PublishBuilder extends BatchBuilder {
       text: Buffer.from(`{${fields.join(',')}}`),
       parsed: { ...own?.parsed, ...Object.fromEntries(added) },
     };
-  }
-}
-
-function checkPushedKeys({ headers, query, warnings }: Required<PublishContext>): void {
-  for (const { header, parameter } of PUSHED_KEYS) {
-    if (query[parameter] !== undefined || !headers.has(header.toLowerCase())) continue;
-    warnings.add(
-      'header_ignored',
-      header,
-      `${header} has no effect in a publish; use ?${parameter}=, or the field ${parameter} of a message`,
-    );
   }
 }
 

@@ -140,7 +140,7 @@ const SIZE_UNITS: Readonly<Record<string, string>> = {
 };
 
 /** Names that other brokers use for our fields. */
-const SYNONYMS = new Map([
+export const SYNONYMS = new Map([
   ['offset', 'from'],
   ['start', 'from'],
   ['timeout', 'wait'],

@@ -17,6 +17,7 @@ import type { Json } from '../schemas/lazy.ts';
 import { lazy } from '../schemas/lazy.ts';
 import type { BodyDefinition } from './control-body.ts';
 import { noFields } from './control-body.ts';
+import { checkIgnoredHeaders } from './ignored-headers.ts';
 import { reportedError } from './not-found.ts';
 import type { PathParams } from './path-parameters.ts';
 import { parametersOf } from './path-parameters.ts';
@@ -97,12 +98,19 @@ export function defineRoute<Path extends string, Query extends z.ZodObject, Body
   const queryOf = (url: string) =>
     parseQuery<z.ZodObject>(url, (query ?? noFields)()) as z.output<Query>;
   const emptyQuery = lazy(() => Object.freeze(queryOf('')) as z.output<Query>);
+  const checksHeaders = permission === 'write' || permission === 'read';
 
   async function handle(request: RouteRequest): Promise<PlainResponse> {
     const { url } = request.raw;
     const params: Record<string, unknown> = {};
     for (const [name, { parse }] of parameters) params[name] = parse(request.param(name), name);
     const parsedQuery = ignoresQuery || !url.includes('?') ? emptyQuery() : queryOf(url);
+    if (checksHeaders)
+      checkIgnoredHeaders(request, {
+        isPublish: permission === 'write',
+        parameters: query?.().shape ?? {},
+        query: parsedQuery,
+      });
     const reading = body?.read(request);
     const result = await definition.handle({
       params: params as ParamsOf<Path>,

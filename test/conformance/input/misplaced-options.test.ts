@@ -1,0 +1,94 @@
+/** Options in a place where they have no effect. */
+import { expect } from 'vitest';
+import { test } from '../../support/api-test.ts';
+import { readSource } from '../../tidy/source-files.ts';
+
+const JSON_TYPE = 'application/json';
+const DELAYED = '{"json": {"a": 3}, "delay_ms": 60000}';
+
+async function publish(api, headers, { body = 'a', query = '' } = {}) {
+  return (
+    await api.call(`POST /v1/streams/s/messages?create=true${query}`, { body, headers })
+  ).json();
+}
+
+test.for([
+  ['Varve-Delay', '?delay='],
+  ['Varve-Dealy', '?delay='],
+  ['Varve-Delay-Seconds', '?delay='],
+  ['Varve-Deliver-At', '?deliver_at='],
+  ['Varve-Expected-Offset', '?expected_offset='],
+  ['Varve-Idempotence-Key', '?idempotency_key='],
+  ['Varve-Tenant', 'Varve-Header-'],
+])(
+  'IN23: a publish with %s is stored, and its warning names %s',
+  async ([field, advice], { api }) => {
+    expect(await publish(api, { [field]: '5' })).toMatchObject({
+      stored: 1,
+      warnings: [{ code: 'header_ignored', field, message: expect.stringContaining(advice) }],
+    });
+  },
+);
+
+test('IN23: the headers of a publish, and those that a relay passes on, get no warning', async ({
+  api,
+}) => {
+  const pushed = readSource('lib/http/push/payloads.ts').text.match(
+    /(?<=')varve-[\w-]+(?<!key)(?=')/g,
+  );
+  const names = [...pushed, 'varve-next', 'varve-header-a', 'varve-idempotency-key'];
+  const headers = Object.fromEntries(names.map((name) => [name, '5']));
+
+  expect(await publish(api, headers)).not.toHaveProperty('warnings');
+  expect(await publish(api, headers)).toMatchObject({ stored: 0, duplicates: 1 });
+});
+
+test.for(['x-stream-offset', 'Varve-Offset', 'Varve-From'])(
+  'IN23: a read with %s is told of from',
+  async (field, { api }) => {
+    await publish(api, {});
+    const page = await api.call('GET /v1/streams/s/messages', { headers: { [field]: 'next' } });
+
+    expect(page.json()).toMatchObject({
+      messages: [{ offset: 0 }],
+      warnings: [{ code: 'header_ignored', field, message: expect.stringContaining('?from=') }],
+    });
+  },
+);
+
+test.for([
+  [DELAYED, JSON_TYPE, 'delay_ms'],
+  [DELAYED, 'application/x-ndjson', 'delay_ms'],
+  [DELAYED, 'application/x-www-form-urlencoded', 'delay_ms'],
+  ['{ "delay": "5s", "text": "a", "idempotencyKey": "1"}', JSON_TYPE, 'delay'],
+  ['{"base64": "", "deliverAt": 1}', JSON_TYPE, 'deliverAt'],
+])('IN24: %s as %s is stored whole, with a warning', async ([body, type, field], { api }) => {
+  const { warnings } = await publish(api, { 'content-type': type }, { body });
+
+  expect(warnings).toMatchObject([{ code: 'message_stored_as_body', field }]);
+  expect((await api.call('GET /v1/streams/s/messages?as=text')).text).toBe(`${body}\n`);
+});
+
+test.for([
+  [DELAYED, '&raw=true'],
+  [`{"messages": [{"json": ${DELAYED}}]}`],
+  ['{"text": "late", "delay": 5, "flight": "LH1"}'],
+  ['{"key": "a", "delay": 5}'],
+  ['{"text": "a", "delay_ms": null}'],
+  ['{"text": "a", "delay', '', 'text/plain'],
+])('IN24: %s gets no warning', async ([body, query, type = JSON_TYPE], { api }) => {
+  const { stored, warnings } = await publish(api, { 'content-type': type }, { body, query });
+
+  expect({ stored, warnings }).toEqual({ stored: 1 });
+});
+
+test.for([
+  ['streams/s/messages?create=true', 'messages[0].delay; use delay_ms'],
+  ['streams', 'To create one, PUT /v1/streams/{stream}'],
+  ['streams/s', 'To publish, POST /v1/streams/{stream}/messages'],
+  ['queues/q', 'To publish, POST /v1/queues/{queue}/messages'],
+])('the error of a POST to %s says: %s', async ([path, advice], { api }) => {
+  const body = { messages: [{ text: 'a', delay: '5s' }] };
+
+  expect((await api.call(`POST /v1/${path}`, { body })).text).toContain(advice);
+});
