@@ -3,12 +3,15 @@
  * `--skip-damaged`. Exits with 0 if the store is sound, 1 if there are findings, and 2 if the audit could not
  * complete.
  */
+
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { type AwsAuditOptions, type OpenedAudit, openAwsAudit } from './aws/open-audit.ts';
+import { proxyConfig } from './aws/sdk/proxy-config.ts';
 import { AUDIT_FLAGS, AUDIT_USAGE } from './config/flags.ts';
 import { parseStore, type StoreConfig } from './config/store-config.ts';
 import { parseInstant } from './core/log/instant.ts';
+import { withProxyAdvice } from './core/outgoing-proxy.ts';
 import { printable } from './core/quote.ts';
 import { openFolderAudit } from './embedded/maintenance/audit-folder.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
@@ -94,7 +97,7 @@ function openAudit(store: StoreConfig, clock: Clock, options: AwsAuditOptions): 
     meter: createPrometheusMeter(),
     telemetry: { error: () => {}, warn: () => {} },
   };
-  return openAwsAudit(store, dependencies, {
+  return openAwsAudit({ ...proxyConfig(process.env), ...store }, dependencies, {
     ...options,
     progress: progressPrinter(clock),
     warn: (text) => process.stderr.write(`warning: ${printable(text)}\n`),
@@ -182,8 +185,9 @@ main().then(
     process.exitCode = code;
   },
   (error: unknown) => {
+    const message = error instanceof Error ? error.message : String(error);
     process.stderr.write(
-      `varve audit: ${printable(error instanceof Error ? error.message : String(error))}\n`,
+      `varve audit: ${printable(withProxyAdvice(message, error, process.env))}\n`,
     );
     process.exitCode = 2;
   },

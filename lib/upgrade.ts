@@ -1,8 +1,11 @@
 /** `npm run upgrade`: raises a table to this build's layout and reports its state. */
+
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { createLayoutClient, describeFailure, describeLayout } from './aws/sdk/layout-client.ts';
+import { proxyConfig } from './aws/sdk/proxy-config.ts';
 import { UPGRADE_FLAGS, UPGRADE_USAGE } from './config/flags.ts';
+import { withProxyAdvice } from './core/outgoing-proxy.ts';
 import { printable, printableLines } from './core/quote.ts';
 import { layoutJson } from './http/system/layout-json.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
@@ -27,7 +30,8 @@ async function main(): Promise<void> {
   const options = parseOptions();
   if (options === undefined) return void process.stdout.write(UPGRADE_USAGE);
   const { table, region, status, json } = options;
-  const client = createLayoutClient(table, { region }, createPrometheusMeter());
+  const config = { region, ...proxyConfig(process.env) };
+  const client = createLayoutClient(table, config, createPrometheusMeter());
   try {
     const state = await (status ? client.read() : client.upgrade());
     const report = json
@@ -35,7 +39,8 @@ async function main(): Promise<void> {
       : describeLayout(table, state);
     process.stdout.write(`${printableLines(report)}\n`);
   } catch (error) {
-    warn(`cannot use table ${table} in ${region}: ${describeFailure(error)}`);
+    const failure = `cannot use table ${table} in ${region}: ${describeFailure(error)}`;
+    warn(withProxyAdvice(failure, error, process.env));
     process.exitCode = 1;
   } finally {
     client.close();

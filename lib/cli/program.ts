@@ -2,6 +2,7 @@
 
 import { Command, CommanderError } from 'commander';
 import { ClientError } from '../client/client-error.ts';
+import { withProxyAdvice } from '../core/outgoing-proxy.ts';
 import { printableLines } from '../core/quote.ts';
 import { VERSION } from '../version.ts';
 import { asFields } from '../wire/fields.ts';
@@ -30,6 +31,7 @@ import { DestinationError } from './copy/destination-service.ts';
 import { advise } from './shared/advice.ts';
 import { examples, UsageError } from './shared/arguments.ts';
 import { Context, type Host } from './shared/context.ts';
+import { needsProxyRestart, restartWithProxy, staysDirect } from './shared/proxy-restart.ts';
 
 const COMMAND_GROUPS = [
   addStatus,
@@ -86,6 +88,11 @@ export async function run(args: readonly string[], host: Host): Promise<number> 
       examples('serve', 'publish orders --create \'{"total": 12}\'', 'tail -f orders'),
     );
   const context = new Context(host, program.opts());
+  program.hook('preSubcommand', async (_, command) => {
+    if (!needsProxyRestart(command.name(), host.env)) return;
+    await restartWithProxy(args, host.env);
+    throw new CommanderError(0, 'varve.restarted', 'another process ran the command');
+  });
   let running = program;
   program.hook('preAction', (_, command) => {
     running = command;
@@ -101,7 +108,10 @@ export async function run(args: readonly string[], host: Host): Promise<number> 
 
 async function report(error: unknown, context: Context, command: Command): Promise<number> {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT.usage;
-  const message = error instanceof Error ? error.message : String(error);
+  const problem = error instanceof Error ? error.message : String(error);
+  const message = staysDirect(command.name())
+    ? problem
+    : withProxyAdvice(problem, error, context.host.env);
   const cause = error instanceof ClientError ? error : asFields(error)['cause'];
   if (!(cause instanceof ClientError)) {
     context.warn(message);

@@ -26,6 +26,8 @@ export interface AwsSettings extends ServiceSettings {
   readonly services?: { readonly [Name in AwsService]?: ServiceSettings };
   /** Creates both clients at once, without connecting. */
   readonly isEager?: boolean;
+  /** Replaces the pool's direct connections, for a command behind a proxy. */
+  readonly requestHandler?: ConnectionPool['agents'];
   /** Intercepts the clients' HTTP requests. */
   readonly wrapHandler?: (handler: RequestHandler) => RequestHandler;
 }
@@ -86,12 +88,15 @@ export function createAwsClients(settings: AwsSettings, clock: Pick<Clock, 'nowM
   return clients;
 }
 
-function clientConfig({ region, endpoint, credentials }: AwsSettings, { agents }: ConnectionPool) {
+function clientConfig(
+  { region, endpoint, credentials, requestHandler }: AwsSettings,
+  { agents }: ConnectionPool,
+) {
   return {
     region,
     maxAttempts: 1,
     sha256: SigningHash,
-    requestHandler: { connectionTimeout: CONNECT_MS_MAX, ...agents },
+    requestHandler: requestHandler ?? { connectionTimeout: CONNECT_MS_MAX, ...agents },
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(credentials === undefined ? {} : { credentials }),
   };

@@ -67,7 +67,7 @@ export class Context {
   async fetch(...request: Parameters<typeof fetch>): Promise<Response> {
     const { service } = this.address;
     if (!service) return fetch(...request);
-    this.#signedFetch ??= signerFor(service, this.options.profile);
+    this.#signedFetch ??= signerFor(service, this.options.profile, this.host.env);
     return (await this.#signedFetch)(...request);
   }
 
@@ -206,8 +206,12 @@ export class Context {
 async function signerFor(
   service: NonNullable<Address['service']>,
   profile: string | undefined,
+  env: NodeJS.ProcessEnv,
 ): Promise<typeof fetch> {
   const { signedFetch } = await import('../../client/aws.ts');
+  const { proxyConfig } = await import('../../aws/sdk/proxy-config.ts');
+  const { credentials } = proxyConfig(env, profile);
+  if (credentials) return signedFetch({ service, credentials });
   if (profile === undefined) return signedFetch({ service });
   const { defaultProvider } = await import('@aws-sdk/credential-provider-node');
   return signedFetch({ service, credentials: defaultProvider({ profile }) });

@@ -3,6 +3,7 @@
 import timers from 'node:timers/promises';
 import { S3Client } from '@aws-sdk/client-s3';
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
+import { proxyConfig } from '../../aws/sdk/proxy-config.ts';
 import { signedFetch } from '../../client/aws.ts';
 import { awsPartition } from '../../core/aws-partition.ts';
 import { asFields } from '../../wire/fields.ts';
@@ -39,13 +40,15 @@ export class Account {
   readonly config: { region: string; credentials: ReturnType<typeof defaultProvider> };
   readonly s3: S3Client;
 
-  constructor(region: string, env: NodeJS.ProcessEnv, credentials = defaultProvider()) {
+  constructor(region: string, env: NodeJS.ProcessEnv, given?: ReturnType<typeof defaultProvider>) {
     if (!/^[a-z]+(?:-[a-z]+)+-[0-9]+$/.test(region))
       throw new UsageError('--region must be an AWS region, such as eu-west-1');
     const endpoint = env['AWS_ENDPOINT_URL']?.replace(/\/+$/, '') || undefined;
     this.region = region;
     this.endpoint = endpoint;
-    this.config = { region, credentials, ...(endpoint && { endpoint }) };
+    const proxy = proxyConfig(env);
+    const credentials = given ?? proxy.credentials ?? defaultProvider();
+    this.config = { ...proxy, region, credentials, ...(endpoint && { endpoint }) };
     this.s3 = new S3Client({ ...this.config, forcePathStyle: endpoint !== undefined });
   }
 

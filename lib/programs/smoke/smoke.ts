@@ -1,7 +1,9 @@
 /** `npm run smoke -- URL`: a short check of a running deployment that deletes the streams it creates. */
+
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { parseAddress } from '../../cli/shared/address.ts';
+import { withProxyAdvice } from '../../core/outgoing-proxy.ts';
 import { printableLines } from '../../core/quote.ts';
 import { describeError, interruptSignal, untilAborted } from '../command.ts';
 import { CHECKS, type Check, Skipped } from './checks.ts';
@@ -95,7 +97,9 @@ async function runCheck(
 }
 
 const code = await main(interruptSignal()).catch((error: unknown) => {
-  console.error(`smoke: ${printableLines(describeError(error))}`);
+  console.error(
+    `smoke: ${printableLines(withProxyAdvice(describeError(error), error, process.env))}`,
+  );
   return 2;
 });
 // A check that timed out may still have a request open.

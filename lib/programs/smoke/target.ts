@@ -1,5 +1,8 @@
 /** A running Varve that may hold real data. Creates resources under unique names and deletes only those. */
+
 import { randomBytes } from 'node:crypto';
+import process from 'node:process';
+import { proxyConfig } from '../../aws/sdk/proxy-config.ts';
 import type { Address } from '../../cli/shared/address.ts';
 import { signedFetch } from '../../client/aws.ts';
 import { withLogin, withToken } from '../../client/token.ts';
@@ -10,7 +13,9 @@ const TIMEOUT_MS = 30_000;
 export function fetchFor({ service, token, login }: Address): typeof fetch {
   if (token) return withToken(fetch, token);
   if (login) return withLogin(fetch, login);
-  return service === undefined ? fetch : signedFetch({ service });
+  if (service === undefined) return fetch;
+  const { credentials } = proxyConfig(process.env);
+  return signedFetch({ service, ...(credentials && { credentials }) });
 }
 
 export class StatusError extends Error {
