@@ -1,6 +1,7 @@
 /** Durations that the client evaluates itself. */
+import { withUnitSymbols } from '../wire/unit-words.ts';
 
-/** `'1m'`, `'500ms'`, or milliseconds. A fraction of a millisecond is rounded up. */
+/** `'1m'`, `'500ms'`, `'30 days'`, or milliseconds. A fraction of a millisecond is rounded up. */
 export type Duration = string | number;
 
 const UNITS_MS: ReadonlyMap<string | undefined, number> = new Map([
@@ -19,7 +20,9 @@ export function millisecondsOf(duration: Duration): number {
   // A negative fraction must not become a valid 0.
   if (typeof duration === 'number' && duration > 0) return Math.ceil(duration);
   if (typeof duration !== 'string') return duration;
-  const text = duration.replace(ISO_8601, (_, days, time = '') => `${days}${time}`.toLowerCase());
+  const text = withUnitSymbols(duration).replace(ISO_8601, (_, days, time = '') =>
+    `${days}${time}`.toLowerCase(),
+  );
   let ms = 0;
   const rest = text
     .replace(/[HD]/g, (unit) => unit.toLowerCase())

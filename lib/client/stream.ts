@@ -35,10 +35,11 @@ export interface Deduplication {
 export interface StreamSettings {
   readonly maxAge?: Duration | null;
   readonly maxLength?: number | null;
-  readonly maxLengthBytes?: number | null;
+  /** Bytes, or a size such as `'1GB'`. */
+  readonly maxLengthBytes?: number | string | null;
   /** Deletes the whole stream after this long without a publish. Not for super streams. */
   readonly deleteAfter?: Duration | null;
-  readonly segmentMaxBytes?: number | null;
+  readonly segmentMaxBytes?: number | string | null;
   readonly segmentMaxAge?: Duration | null;
   readonly allowDropPastCommitted?: boolean | null;
   readonly consumerLimit?: number | null;

@@ -227,6 +227,7 @@ test('AM14: invalid consumers are rejected, and deletion cancels the others', as
     [[1, true]],
     [[1], { noAck: true }],
     [[1], { arguments: { 'x-stream-offset': 'soon' } }],
+    [[1], { arguments: { 'x-stream-offset': '5 minutes' } }],
     [[1], { arguments: { 'x-stream-filter': 1 } }],
   ]) {
     expect(

@@ -1,5 +1,6 @@
 import { test as base, expect } from 'vitest';
 import { encodeFrame } from '../../lib/gateways/stream/codec/frames.ts';
+import { CODE } from '../../lib/gateways/stream/codec/protocol.ts';
 import { passSeconds, runningApi, until } from '../amqp/broker.ts';
 import { requireTokens, sign } from '../support/tokens.ts';
 import { PASSWORD, requireUsers } from '../support/users.ts';
@@ -317,6 +318,7 @@ test('POL16: a policy extends retention once the declared limit is removed', asy
   api,
   client,
 }) => {
+  expect(await client.create('t', { 'max-age': '7 days' })).toBe(CODE.preconditionFailed);
   await client.create('t', { 'max-age': '7D' });
   const body = { pattern: '^t$', definition: { 'max-age': '90D' } };
   const { warnings } = (await api.call('PUT /v1/policies/keep', { body })).json();

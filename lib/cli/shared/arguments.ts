@@ -1,5 +1,7 @@
 /** Parsers and help text shared by the commands. */
+
 import { type Command, InvalidArgumentError } from 'commander';
+import { parseByteSize } from '../../core/log/byte-size.ts';
 import { parseDuration } from '../../core/log/duration.ts';
 
 export class UsageError extends Error {}
@@ -38,10 +40,9 @@ export function integer(text: string): number {
 }
 
 export function byteSize(text: string): number {
-  const [, count = '', prefix = '', binary] =
-    /^([0-9]+(?:\.[0-9]+)?) ?(?:([kmgt])(i)?)?b?$/.exec(text.toLowerCase()) ?? [];
-  if (count === '') throw new InvalidArgumentError('Expected a size such as 4096, 500MB or 1GiB.');
-  return Math.round(Number(count) * (binary ? 1024 : 1000) ** ' kmgt'.indexOf(prefix));
+  const bytes = parseByteSize(text);
+  if (bytes !== undefined) return bytes;
+  throw new InvalidArgumentError('Expected a size such as 4096, 500MB or 1GiB.');
 }
 
 export function milliseconds(text: string): number {

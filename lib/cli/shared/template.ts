@@ -50,7 +50,7 @@ const memoryRange = (setting: MemorySetting) => ({
   MinValue: MEMORY_MB_MIN[setting],
   MaxValue: MEMORY_MB_MAX,
 });
-const DURATION = { AllowedPattern: '[0-9]+(ms|s)' };
+const DURATION = { AllowedPattern: '0|[0-9]+ ?(ms|s|secs?|(milli)?seconds?)' };
 
 /** The stage settings that become parameters, named in PascalCase. */
 const PARAMETERS: Record<string, Fields> = {

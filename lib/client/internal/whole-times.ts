@@ -1,6 +1,7 @@
 /** The API takes whole milliseconds, so the client rounds a fraction up, and nothing happens early (SPEC LR29). */
 
 import { isFields } from '../../wire/fields.ts';
+import { withUnitSymbols } from '../../wire/unit-words.ts';
 import { millisecondsOf } from '../duration.ts';
 
 /** The API's fields that hold a duration or a time. */
@@ -36,9 +37,14 @@ const PARENT_FIELDS: ReadonlySet<string> = new Set(['backoff', 'definition', 'ra
 const FINE_DURATION = /^[0-9]+\.(?:[0-9]+ms|[0-9]{4,}[smhD])$/;
 
 /** Leaves any other value for the service to judge. */
-export function wholeTime<Value>(value: Value): Value | number {
+export function wholeTime<Value>(value: Value): Value | number | string {
   if (typeof value === 'number') return millisecondsOf(value);
-  return typeof value === 'string' && FINE_DURATION.test(value) ? millisecondsOf(value) : value;
+  // Digits alone can be a time.
+  if (typeof value !== 'string' || value === '0' || Number.isNaN(millisecondsOf(value)))
+    return value;
+  // A service before 0.9.0 reads no unit words, and would count such a nack as a failure.
+  const text = withUnitSymbols(value);
+  return FINE_DURATION.test(text) ? millisecondsOf(text) : text;
 }
 
 /** Takes any field of the API. A policy's keys can have hyphens. */

@@ -2,12 +2,14 @@
  * Translates the arguments of a declaration into the fields that `core` validates. AMQP and imports share it, so an
  * application's declaration equals the imported one (SPEC AM5, POL9). Every function can throw a `FieldError`.
  */
+
 import { asFields, isFields } from '../../wire/fields.ts';
 import { DELAYED_TYPE } from '../exchanges/exchange.ts';
 import { formatDuration } from '../log/duration.ts';
-import { FieldError, type Fields, namesWhere } from '../log/field-table.ts';
-import { type AmqpRole, STREAM_FIELDS } from '../log/settings.ts';
+import { FieldError, type Fields, type FieldTable, namesWhere } from '../log/field-table.ts';
+import { type AmqpRole, DEDUPLICATION_FIELDS, STREAM_FIELDS } from '../log/settings.ts';
 import { QUEUE_FIELDS, QUEUE_ONLY } from '../queues/queue-settings.ts';
+import { describeValue } from '../quote.ts';
 
 function withRole(
   table: Readonly<Record<string, { readonly roles: { readonly amqp: AmqpRole } }>>,
@@ -22,6 +24,7 @@ export const KEPT_SETTINGS = {
   stream: withRole(STREAM_FIELDS, 'none'),
 };
 
+const SETTINGS: FieldTable = { ...STREAM_FIELDS, ...QUEUE_FIELDS, ...DEDUPLICATION_FIELDS };
 const LIMITS = ['max_length', 'max_length_bytes'];
 const QUEUE_ARGUMENTS = withRole(QUEUE_FIELDS, 'argument');
 const INITIAL_ARGUMENTS = withRole(QUEUE_FIELDS, 'initial');
@@ -60,8 +63,21 @@ export class Arguments {
     throw new FieldError('invalid_setting', `arguments.${name}`, `${name} must be true or false`);
   }
 
+  /** Refuses unit words and sizes, as brokers do. */
+  setting(setting: string, name = argumentName(setting)): unknown {
+    const value = this.get(name);
+    if (typeof value !== 'string') return value;
+    const compact = SETTINGS[setting]?.type.compact?.(value) ?? value;
+    if (compact === value) return value;
+    throw new FieldError(
+      'invalid_setting',
+      `arguments.${name}`,
+      `${name} must be written as ${describeValue(compact)}, not ${describeValue(value)}`,
+    );
+  }
+
   settings(names: readonly string[]): Fields {
-    const entries = names.map((name) => [name, this.get(argumentName(name))] as const);
+    const entries = names.map((name) => [name, this.setting(name)] as const);
     return Object.fromEntries(
       entries.filter(([name, value]) => value !== undefined && !meansNone(name, value)),
     );
@@ -90,7 +106,7 @@ export function streamFields(args: Arguments): Fields {
   args.get('x-queue-type');
   return {
     ...args.settings([...STREAM_ARGUMENTS, ...QUEUE_ONLY]),
-    segment_max_bytes: args.get('x-stream-max-segment-size-bytes'),
+    segment_max_bytes: args.setting('segment_max_bytes', 'x-stream-max-segment-size-bytes'),
     ...deduplication(args),
   };
 }

@@ -1,7 +1,8 @@
 /**
- * Parses and formats durations: `7D`, `1h30m`, `1.5h`, ISO 8601, or a number of milliseconds (SPEC IN18). Each duration
+ * Parses and formats durations: `7D`, `1h30m`, `30 days`, ISO 8601, or a number of milliseconds (SPEC IN18). Each duration
  * has one canonical form. Zero is valid here; callers enforce their own minimum.
  */
+import { withUnitSymbols } from '../../wire/unit-words.ts';
 import { assert } from '../assert.ts';
 import { describeValue, quote } from '../quote.ts';
 
@@ -41,7 +42,7 @@ const CHARS_MAX = 1_024;
 const ACCEPTED =
   'use numbers with the units Y M w D h m s ms, largest first, such as "7D", "1h30m" or "500ms"';
 
-/** Rejects a string without a unit, because "10" is ambiguous. */
+/** Rejects a string without a unit, other than "0", because "10" is ambiguous. */
 export function parseDuration(value: string | number): ParsedDuration {
   return typeof value === 'number' ? fromNumber(value) : fromText(value);
 }
@@ -75,7 +76,9 @@ export function withCanonicalUnits(text: string): string {
 function fromText(text: string): ParsedDuration {
   const trimmed = text.replace(/^0+(?=[0-9])/, '');
   const ms =
-    trimmed.length > CHARS_MAX ? undefined : sumParts(fromIso(withCanonicalUnits(trimmed)));
+    trimmed.length > CHARS_MAX
+      ? undefined
+      : sumParts(fromIso(withCanonicalUnits(withUnitSymbols(trimmed))));
   if (ms === undefined) return notDuration(quote(text));
   return ms > Number.MAX_SAFE_INTEGER ? tooLong(quote(text)) : { kind: 'ok', ms: Number(ms) };
 }

@@ -4,7 +4,9 @@
  */
 
 import { isFields } from '../../wire/fields.ts';
+import { withUnitSymbols } from '../../wire/unit-words.ts';
 import { describeValue } from '../quote.ts';
+import { parseByteSize } from './byte-size.ts';
 import { describeDuration, formatDuration, parseDuration, withCanonicalUnits } from './duration.ts';
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -23,6 +25,8 @@ export interface FieldType<Value> {
   readonly shape: FieldShape;
   /** Throws {@link FieldError}. */
   parse(input: unknown, path: string): Value;
+  /** Rewrites unit words and sizes, which neither brokers nor 0.8.0 read. Other input stays as it is. */
+  compact?(input: unknown): unknown;
 }
 
 export interface Field<Value = unknown> {
@@ -121,6 +125,16 @@ export function parseFields<Table extends FieldTable>(
   parent?: string,
 ): ValuesOf<Table> {
   return withDefaults(table, parseDeclared(table, input, parent));
+}
+
+/** Applies {@link FieldType.compact} to valid input. */
+export function compactFields(input: Fields, fieldOf: (name: string) => Field | undefined): Fields {
+  return Object.fromEntries(
+    Object.entries(input).map(([name, value]) => [
+      name,
+      fieldOf(name)?.type.compact?.(value) ?? value,
+    ]),
+  );
 }
 
 export function namesWhere<Row>(
@@ -229,6 +243,24 @@ export function integerType(bounds: Bounds): FieldType<number> {
   );
 }
 
+/** A number of bytes, or text with a unit. */
+export function sizeType({ min }: Pick<Bounds, 'min'>): FieldType<number> {
+  const compact = (input: unknown): unknown =>
+    typeof input === 'string' && /[a-z]$/i.test(input) ? (parseByteSize(input) ?? input) : input;
+  return {
+    shape: { kind: 'integer', min },
+    compact,
+    parse(input, path) {
+      const bytes = compact(input);
+      if (Number.isSafeInteger(bytes) && isWithin(bytes, { min })) return Number(bytes);
+      throw invalidSetting(
+        path,
+        `must be an integer from ${min} to 2^53 - 1, or a size such as "1GB", not ${describeValue(input)}`,
+      );
+    },
+  };
+}
+
 export function numberType(bounds: Required<Bounds>): FieldType<number> {
   const constraint = `a number from ${bounds.min} to ${bounds.max}`;
   return checked({ kind: 'number', ...bounds }, constraint, (input) => isWithin(input, bounds));
@@ -252,16 +284,21 @@ export function enumType<const Value extends string>(values: readonly Value[]): 
 export function durationType(bounds: Bounds, { caseSensitive = false } = {}): FieldType<number> {
   return {
     shape: { kind: 'duration', ...bounds },
+    compact: (input) =>
+      typeof input === 'string' && parseDuration(input).kind === 'ok'
+        ? withUnitSymbols(input)
+        : input,
     parse(input, path) {
       if (typeof input !== 'string' && typeof input !== 'number') {
         throw invalidSetting(path, 'must be a duration such as "30s", or an integer number of ms');
       }
       const parsed = parseDuration(input);
       if (parsed.kind === 'reject') throw invalidSetting(path, parsed.reason);
-      if (caseSensitive && typeof input === 'string' && withCanonicalUnits(input) !== input) {
+      const symbols = withUnitSymbols(String(input));
+      if (caseSensitive && withCanonicalUnits(symbols) !== symbols) {
         throw invalidSetting(
           path,
-          `units are case-sensitive; write ${describeValue(withCanonicalUnits(input))}, not ${describeValue(input)}`,
+          `units are case-sensitive; write ${describeValue(withCanonicalUnits(symbols))}, not ${describeValue(input)}`,
         );
       }
       if (isWithin(parsed.ms, bounds)) return parsed.ms;
@@ -278,6 +315,7 @@ export function durationType(bounds: Bounds, { caseSensitive = false } = {}): Fi
 export function objectType<Table extends FieldTable>(table: Table): FieldType<ValuesOf<Table>> {
   return {
     shape: { kind: 'object', table },
+    compact: (input) => (isFields(input) ? compactFields(input, (name) => table[name]) : input),
     parse(input, path) {
       if (isFields(input)) return withoutUnset(table, parseFields(table, input, path));
       throw invalidSetting(

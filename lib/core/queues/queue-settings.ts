@@ -27,6 +27,7 @@ import {
   pickFields,
   type RejectedSetting,
   type SettingDifference,
+  sizeType,
   tryParse,
   type ValuesOf,
   withDefaults,
@@ -82,7 +83,7 @@ export const QUEUE_FIELDS = {
     description: 'Maximum number of messages. `limits_apply_to` says which ones count.',
   },
   max_length_bytes: {
-    type: count,
+    type: sizeType({ min: 0 }),
     roles: { amqp: 'argument', policy: 'operator', layout: LAYOUT_OF.basics, canChange: true },
     removesIf: 'lowered',
     description: 'Maximum bytes of messages. `limits_apply_to` says which ones count.',

@@ -1,5 +1,7 @@
 /** Accepts a cron expression, or says how to write it (SPEC SC1). */
+
 import { asFields } from '../../wire/fields.ts';
+import { withUnitSymbols } from '../../wire/unit-words.ts';
 import { rethrowLoadFailure } from '../load-failure.ts';
 import { parseDuration } from '../log/duration.ts';
 import { invalidSetting } from '../log/field-table.ts';
@@ -77,10 +79,7 @@ function remedyOf(text: string): string | undefined {
 }
 
 function intervalAdvice(text: string): string {
-  const short = text.replace(
-    /^(\d+) ?(second|minute|hour|day|week)s?$/i,
-    (_, count, unit) => count + unit[0].toLowerCase(),
-  );
+  const short = withUnitSymbols(text);
   const parsed = parseDuration(short);
   const isPlain = parsed.kind === 'ok' && parsed.ms >= 1_000 && !/[MYy]/.test(short);
   return isPlain ? `to ${quote(short)}` : 'to an interval such as "5m"';

@@ -1,4 +1,5 @@
 /** Translates `x-` arguments into the settings that `core` validates. Unknown arguments are ignored (SPEC AM5). */
+
 import {
   Arguments,
   declaredExchangeFields,
@@ -30,6 +31,7 @@ import { parseQueueSettings } from '../../core/queues/queue-settings.ts';
 import { SUPER_STREAM_EXCHANGE } from '../../core/super-streams/exchange-routing.ts';
 import type { QueueDeclaration } from '../../services/queues/manage-queue.ts';
 import { scanFields } from '../../wire/json-text.ts';
+import { withUnitSymbols } from '../../wire/unit-words.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
 import { decodeTable } from './codec/field-table.ts';
 import type { Method } from './codec/methods.ts';
@@ -148,6 +150,8 @@ export function streamOptions(method: Method<'basic.consume'>, dialect: Dialect)
     types['/x-stream-offset'] === 'T'
       ? { kind: 'time', ms: Math.min(Number(start) * 1_000, Number.MAX_SAFE_INTEGER) }
       : accepted(parsePosition(text), 'x-stream-offset').position;
+  if (position.kind === 'ago' && withUnitSymbols(text) !== text)
+    throw preconditionFailed(`x-stream-offset must be written as "${withUnitSymbols(text)}"`);
   if (position.kind === 'stored')
     throw preconditionFailed('omit x-stream-offset to resume from the stored offset');
   const tracks =

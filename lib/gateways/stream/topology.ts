@@ -1,6 +1,8 @@
 /** Creates, deletes and locates streams and super streams, with the permissions of their HTTP routes (SPEC RS14, RS15). */
+
 import { hasScopeOn, type Principal } from '../../core/access/permission.ts';
 import { Arguments, streamFields } from '../../core/amqp/declarations.ts';
+import { tryParse } from '../../core/log/field-table.ts';
 import { parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { parseSettings } from '../../core/log/parse-settings.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
@@ -121,7 +123,8 @@ function readSettings(fields: FieldReader): StreamSettings {
     const isSize = SIZE_ARGUMENTS.includes(name) && /^\d+$/.test(text);
     if (!/^0+[a-z]?$/i.test(text)) args[`x-${name}`] = isSize ? Number(text) : text;
   }
-  const parsed = parseSettings(streamFields(new Arguments(args)));
+  const translated = tryParse(() => ({ fields: streamFields(new Arguments(args)) }));
+  const parsed = translated.kind === 'ok' ? parseSettings(translated.fields) : translated;
   if (parsed.kind === 'reject') throw new StreamError('preconditionFailed', parsed.reason);
   return parsed.settings;
 }

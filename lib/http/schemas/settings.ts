@@ -48,22 +48,26 @@ export function requestFields<Table extends FieldTable>(
 
 export function requestSchema({ type }: Field): z.ZodType {
   const { shape } = type;
+  const isValid = (input: unknown): boolean =>
+    tryParse(() => ({ value: type.parse(input, '') })).kind === 'ok';
   switch (shape.kind) {
     case 'flag':
       return z.boolean();
     case 'enum':
       return z.enum(shape.values);
     case 'integer':
-      return bounded(z.int(), shape);
+      if (type.compact === undefined) return bounded(z.int(), shape);
+      // A size can also be text, but generated clients must keep their integer.
+      return z
+        .unknown()
+        .refine(isValid)
+        .meta({ type: 'integer', minimum: shape.min, maximum: Number.MAX_SAFE_INTEGER });
     case 'number':
       return bounded(z.number(), shape);
     case 'text':
       return bounded(z.string(), shape);
-    case 'duration': {
-      const isValid = (text: string) =>
-        tryParse(() => ({ ms: type.parse(text, '') })).kind === 'ok';
+    case 'duration':
       return durationField(shape, z.string().refine(isValid));
-    }
     case 'object':
       return z.strictObject(requestFields(shape.table));
     case 'custom':

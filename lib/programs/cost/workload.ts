@@ -1,6 +1,7 @@
 /** The workload to price: publish rate, readers and retention. */
 import { ORDERINGS, type Ordering } from '../../core/groups/group.ts';
 import { type AutoExpress, parseAutoExpress } from '../../core/log/auto-express-setting.ts';
+import { parseByteSize } from '../../core/log/byte-size.ts';
 import {
   CACHE_SIZE_MAX,
   LARGE_CACHE_VALUES_MAX,
@@ -97,12 +98,6 @@ export type Flags = { readonly [Name in FlagName]?: string | undefined } & {
   readonly dashboard?: boolean | undefined;
 };
 
-const UNIT_BYTES: { readonly [unit: string]: number } = {
-  '': 1,
-  B: 1,
-  KiB: 1024,
-  MiB: 1024 * 1024,
-};
 /** Larger values are assumed to be typos. */
 const COUNT_MAX = 1e9;
 /** As in lib/aws/delayed. The cost-budget tests compare the units of acceptance with the store's. */
@@ -261,8 +256,7 @@ function wholeNumber(
 }
 
 function size(name: FlagName, text: string): number {
-  const [, digits = '', unit = ''] = /^([0-9]{1,9})(B|KiB|MiB)?$/.exec(text) ?? [];
-  const bytes = digits === '' ? 0 : Number(digits) * (UNIT_BYTES[unit] ?? 0);
+  const bytes = parseByteSize(text) ?? 0;
   if (bytes >= 1 && bytes <= MESSAGE_BYTES_MAX) return bytes;
   throw new FlagError(
     `--${name} must be the bytes of a message from 1 to 1MiB, such as 512 or 4KiB, not ${show(text)}`,

@@ -146,7 +146,7 @@ describe.each(STORES)('a group declaration, in %s', (store) => {
     ['ordering', 'fifo', 'invalid_setting'],
     ['lease', '999ms', 'invalid_setting'],
     ['lease', '13h', 'invalid_setting'],
-    ['lease', '1 s', 'invalid_setting'],
+    ['lease', '1 moment', 'invalid_setting'],
     ['max_attempts', 0, 'invalid_setting'],
     ['max_attempts', 1.5, 'invalid_setting'],
     ['max_delays', -1, 'invalid_setting'],

@@ -199,7 +199,7 @@ const OF_QUEUES = {
 describe('an invalid setting is rejected by name, and nothing is created or changed', () => {
   const rows = (code: string, settings: object): [string, string, unknown][] =>
     Object.entries(settings).map(([field, value]) => [code, field, value]);
-  const sizes = [0, -1, 1.5, 2 ** 53, '1000', '1k', true, [], {}].map(
+  const sizes = [0, -1, 1.5, 2 ** 53, '1000', '1x', true, [], {}].map(
     (value): [string, string, unknown] => ['invalid_setting', 'segment_max_bytes', value],
   );
   const ages = [0, '0s', '', '1S', '1', '1.5ms', '-1h', ' 1h', -1, 1.5, 2 ** 53, true, {}].map(
@@ -221,7 +221,7 @@ describe('an invalid setting is rejected by name, and nothing is created or chan
     'allow_drop_past_committed',
     value,
   ]);
-  const maxAges = ['0s', '10', '1D2', '1d', '1DD', '-1D', '1 D', 0, true].map(
+  const maxAges = ['0s', '10', '1D2', '1d', '1DD', '-1D', '1 d', 0, true].map(
     (value): [string, string, unknown] => ['invalid_setting', 'max_age', value],
   );
 

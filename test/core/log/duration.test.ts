@@ -36,8 +36,8 @@ describe('a duration', () => {
     ...['-1D', '+1D', '1.5ms', '1e3s', '0x1h'],
     ...['1A', 'P', 'PT', 'P1H', 'PT1D', '1S', '1MS', '1Ms'],
     ...['1D2', '2h1D', '1DD', 'D1'],
-    ...['1 D', ' 1D', '1D ', '1D\n', '٥D'],
-    ...['10', '-10', '0'],
+    ...['1  D', ' 1D', '1D ', '1D\n', '٥D'],
+    ...['10', '-10', '-0'],
   ])('rejects %j', (text) => {
     expect(parseDuration(text)).toEqual(reject(NOT_ONE));
   });

@@ -79,7 +79,7 @@ describe('declared settings', () => {
     ['max_length', 1.5],
     ['max_length', '5'],
     ['max_length_bytes', -1],
-    ['max_length_bytes', '1MB'],
+    ['max_length_bytes', '1MBit'],
     ['allow_drop_past_committed', 'true'],
     ['allow_drop_past_committed', 1],
     ['consumer_limit', 0],

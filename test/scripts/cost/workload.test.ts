@@ -61,7 +61,7 @@ test.each<[Flags, string]>([
   [{ 'messages-per-second': '1e3' }, '--messages-per-second must be a number above 0'],
   [{ size: '0' }, '--size must be the bytes of a message from 1 to 1MiB'],
   [{ size: '2MiB' }, '--size must be the bytes of a message from 1 to 1MiB'],
-  [{ size: '1 kb' }, '--size must be the bytes of a message from 1 to 1MiB'],
+  [{ size: '1 kbit' }, '--size must be the bytes of a message from 1 to 1MiB'],
   [{ batch: '0' }, '--batch must be a whole number from 1 to 10000'],
   [{ batch: '10001', size: '1' }, '--batch must be a whole number from 1 to 10000'],
   [{ batch: '1.5' }, '--batch must be a whole number from 1 to 10000'],
