@@ -209,7 +209,7 @@ test.for([
   [['2-Apr-30'], 'mdy'],
   [['30-Apr-02'], 'ymd'],
   [['Apr 2, 30'], 'dmy'],
-])('L32 L33: %j ends on April 2, with the order %s', ([cells, order]) => {
+])('L35 L33: %j ends on April 2, with the order %s', ([cells, order]) => {
   expect(lastDay(cells, order)).toBe('2030-04-02');
 });
 
@@ -227,7 +227,7 @@ test.for([
   [['2030/04/02'], 'does not fit --date-order dmy', 'dmy'],
   [['02/04/2030'], 'does not fit --date-order ymd', 'ymd'],
   [['2/4/3'], 'does not fit --date-order dmy', 'dmy'],
-])('L32 L33: the last of %j is refused: %s', ([cells, problem, order]) => {
+])('L35 L33: the last of %j is refused: %s', ([cells, problem, order]) => {
   expect(() => lastDay(cells, order)).toThrow(problem);
 });
 
@@ -236,7 +236,7 @@ test.for([
   [' --date-order mdy', '03/25/30 02:30 PM', '04/02/30 12:15 AM'],
   [' --date-order dmy', '25/03/30 14:30', '02/04/30 00:15'],
   [' --date-order dmy', '25.03.30 14:30', '02.04.30 00:15'],
-])('L32 L33: publish%s schedules %s and %s', async ([flag, first, second]) => {
+])('L35 L33: publish%s schedules %s and %s', async ([flag, first, second]) => {
   const { api, publish } = start();
   await publish(KEYED_CSV + flag, [`id,at\n1,${first}\n`, `2,${second}\n`]);
 

@@ -1,4 +1,4 @@
-/** Reads the dates of one column, in the order of `--date-order` or of its earlier rows (SPEC L32, L33). */
+/** Reads the dates of one column, in the order of `--date-order` or of its earlier rows (SPEC L35, L33). */
 
 export const DATE_ORDERS = ['dmy', 'mdy', 'ymd'] as const;
 export type DateOrder = (typeof DATE_ORDERS)[number];
