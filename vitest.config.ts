@@ -7,7 +7,7 @@ const ISOLATED = ['test/functions/**/*.test.ts', 'test/contract/thread-*.test.ts
 /** `vi.mock` needs Vite's module runner and a fresh module cache. */
 const MOCKING = [
   'test/aws/shared/table-layout.test.ts',
-  'test/aws/restore/{take-over,restore-sequences}.test.ts',
+  'test/aws/restore/{take-over,restore-sequences,table-and-bucket}.test.ts',
 ];
 /** A worker's heap grows with each file, and a large one slows down every later test, so these get their own workers. */
 const COSTLY = ['test/**/*.{slow,full}.test.ts', 'test/{combinations,services}/**/*.test.ts'];

@@ -40,20 +40,26 @@ export class StoreError extends Error {
   }
 }
 
-/** The table must not be used, because a restored one has taken over its objects (SPEC FD12). Clients are told the message. */
-export class ReplacedTable extends StoreError {
+/** This process must not use the table. Clients are told the message, which names the fix. */
+export class UnusableTable extends StoreError {
+  constructor(message: string) {
+    super(message, { kind: 'unavailable', sideEffects: 'none' });
+  }
+}
+
+/** The table must not be used, because a restored one has taken over its objects (SPEC FD12). */
+export class ReplacedTable extends UnusableTable {
   constructor(successor: string) {
     super(
       `the table was replaced by ${successor} after a restore; deploy with the stage setting serving_table (the parameter ServingTable) set to ${successor}, or start the server with --table ${successor}. To go back instead, see "Going back" in docs/reference/restoring.md`,
-      { kind: 'unavailable', sideEffects: 'none' },
     );
   }
 }
 
 /** Also looks at the causes, because a failure of a later step is wrapped. */
-export function replacementOf(error: unknown): ReplacedTable | undefined {
-  if (error instanceof ReplacedTable) return error;
-  return error instanceof Error ? replacementOf(error.cause) : undefined;
+export function tableRefusalOf(error: unknown): UnusableTable | undefined {
+  if (error instanceof UnusableTable) return error;
+  return error instanceof Error ? tableRefusalOf(error.cause) : undefined;
 }
 
 /** A temporary failure of a call that had no effect. */

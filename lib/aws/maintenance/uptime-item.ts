@@ -1,4 +1,7 @@
-/** The table's record of downtime, as JSON in attribute d, with its version in x (PROTOCOL R41). */
+/**
+ * The table's record of downtime, as JSON in attribute d, with its version in x (PROTOCOL R41). A stage's functions
+ * add f the time of their run, n their table and c their bucket (R42).
+ */
 import { CLOCK_SKEW_MS } from '../../core/clock-skew.ts';
 import {
   type ClockReading,
@@ -11,8 +14,8 @@ import type { Clock } from '../../ports/clock.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import { readClock, type UptimeStore } from '../../ports/uptime.ts';
-import { numberValue, textIn, textValue } from '../shared/attribute.ts';
-import type { Item, ItemKey, Table } from '../shared/table.ts';
+import { numberOf, numberValue, textIn, textOf, textValue } from '../shared/attribute.ts';
+import type { Item, ItemKey, Table, TransactionStep } from '../shared/table.ts';
 
 export const UPTIME_KEY: ItemKey = { k: 'Layout', s: 'uptime' };
 
@@ -28,6 +31,36 @@ export interface UptimeDependencies {
   /** The time of the table's latest response by its own clock, in whole seconds. 0 if unknown. */
   readonly tableTimeMs: () => number;
   readonly pauseMsMax: number;
+  readonly stage?: StageStores | undefined;
+}
+
+/** The names that a function has from its stack. */
+export interface StageStores {
+  readonly table: string;
+  readonly bucket: string;
+}
+
+export interface Activity {
+  /** The last maintenance by a stage's functions. */
+  readonly functionRun: (StageStores & { readonly seenMs: number }) | undefined;
+  /** Fails once any process has recorded its uptime again. */
+  readonly unchanged: TransactionStep;
+}
+
+export async function loadActivity(table: Table): Promise<Activity> {
+  const item = await table.get(UPTIME_KEY);
+  const functionRun = item?.['f'] && {
+    table: textOf(item, 'n'),
+    bucket: textOf(item, 'c'),
+    seenMs: numberOf(item, 'f'),
+  };
+  return { functionRun, unchanged: { kind: 'check', key: UPTIME_KEY, ...sameVersion(item) } };
+}
+
+function sameVersion(read: Item | undefined): { condition: string; values?: Item } {
+  const version = read?.['x'];
+  if (version === undefined) return { condition: 'attribute_not_exists(#x)' };
+  return { condition: '#x = :read', values: { ':read': version } };
 }
 
 /** Undefined if no maintenance of this version has run on the table. */
@@ -82,16 +115,23 @@ export class TableUptime implements UptimeStore {
 
   /** Conditional, because another process may have recorded downtime that this one cannot know of. */
   async #replace(read: Item | undefined, record: UptimeRecord): Promise<boolean> {
-    const version = read?.['x'];
-    const result = await this.#dependencies.table.update(
+    const { table, stage } = this.#dependencies;
+    const { condition, values } = sameVersion(read);
+    const functionRun = stage ? ', #f = :seen, #n = :table, #c = :bucket' : '';
+    const result = await table.update(
       {
         key: UPTIME_KEY,
-        update: 'SET #d = :record ADD #x :one',
-        condition: version ? '#x = :read' : 'attribute_not_exists(#x)',
+        update: `SET #d = :record${functionRun} ADD #x :one`,
+        condition,
         values: {
           ':record': textValue(encodeUptime(record)),
           ':one': numberValue(1),
-          ...(version && { ':read': version }),
+          ...values,
+          ...(stage && {
+            ':seen': numberValue(record.seenMs),
+            ':table': textValue(stage.table),
+            ':bucket': textValue(stage.bucket),
+          }),
         },
       },
       'versioned',

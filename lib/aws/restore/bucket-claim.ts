@@ -4,9 +4,9 @@
  */
 import { bucketClaimName } from '../../format/object-key.ts';
 import { decoded } from '../../ports/store-error.ts';
-import type { Objects } from '../shared/objects.ts';
+import { type Objects, objectNames } from '../shared/objects.ts';
 import { loadSuccession } from './replacement-record.ts';
-import { bucketElsewhere, familyOf, type Standing } from './table-standing.ts';
+import { familyOf, type Standing } from './table-standing.ts';
 
 /** The builds that can use an earlier layout would list the claim as an orphan. */
 const CLAIM_LAYOUT = 11;
@@ -47,6 +47,14 @@ export async function ensureClaim(claimant: Claimant, standing: Standing): Promi
   const { name, objects } = claimant;
   const holder = await loadHolder(claimant, standing);
   if (holder !== undefined || standing.layout < CLAIM_LAYOUT) return holder ?? name;
+  // The rollback of a first deployment deletes only an empty bucket (SPEC FD26).
+  const { done: isEmpty } = await objectNames(objects, '').next();
+  return isEmpty ? name : await writeClaim(claimant, standing);
+}
+
+async function writeClaim(claimant: Claimant, standing: Standing): Promise<string> {
+  const { name, objects } = claimant;
+  if (standing.layout < CLAIM_LAYOUT) return name;
   const claim = JSON.stringify({ ...EMPTY_RECORD, table: name });
   await objects.put(claimName(claimant, standing), new TextEncoder().encode(claim));
   // A bucket whose versioning is new may not show the object yet.
@@ -56,13 +64,15 @@ export async function ensureClaim(claimant: Claimant, standing: Standing): Promi
 /** Returns the holder, which is another table only if that has claimed the bucket in between. */
 export async function moveClaim(claimant: Claimant, standing: Standing): Promise<string> {
   await claimant.objects.deleteMany([claimName(claimant, standing)]);
-  return await ensureClaim(claimant, standing);
+  return await writeClaim(claimant, standing);
 }
 
 export function describeHolder(claimant: Claimant, standing: Standing, holder: string): string {
+  return `table ${claimant.name} deletes no objects, because ${describeClaim(claimant, standing, holder)}`;
+}
+
+export function describeClaim(claimant: Claimant, standing: Standing, holder: string): string {
   const { name, bucket } = claimant;
   const object = `s3://${bucket}/${claimName(claimant, standing)}`;
-  const own = bucketElsewhere(standing, claimant);
-  const refusal = own ? `of the bucket ${own} writes and deletes no objects` : 'deletes no objects';
-  return `table ${name} ${refusal}, because table ${holder} has claimed the bucket ${bucket}; check the names of both. If ${name} is to serve from it instead, stop ${holder}, wait ten minutes, and run aws s3 rm ${object}`;
+  return `table ${holder} has claimed the bucket ${bucket}; check the names of both. If ${name} is to serve from it instead, stop ${holder}, wait ten minutes, and run aws s3 rm ${object}`;
 }

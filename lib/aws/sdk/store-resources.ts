@@ -45,10 +45,15 @@ export async function requireResources(
       return [];
     } catch (error) {
       const { name, message } = rootError(error);
+      // The table's probe can read the bucket, whose own probe reports this.
+      if (kind === 'table' && name === NOT_FOUND.bucket) return [];
       return [`cannot use ${subject}: ${message || name}`];
     }
   }
-  const problems = (await Promise.all([problemsOf('bucket'), problemsOf('table')])).flat();
+  const ofBucket = problemsOf('bucket');
+  // A table can move only to a bucket that exists.
+  if (config.createStore) await ofBucket;
+  const problems = (await Promise.all([ofBucket, problemsOf('table')])).flat();
   clients.close();
   if (problems.length === 0) return;
   throw unavailableError(problems.join('; '));

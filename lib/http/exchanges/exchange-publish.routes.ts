@@ -5,7 +5,7 @@ import { DELAY_HEADER } from '../../core/delayed/delay.ts';
 import { hasKey, type Idempotency } from '../../core/log/idempotency.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import { publicKind } from '../../core/queues/queue.ts';
-import { isDiskFailure, isDiskFull, replacementOf, StoreError } from '../../ports/store-error.ts';
+import { isDiskFailure, isDiskFull, StoreError, tableRefusalOf } from '../../ports/store-error.ts';
 import type { DelayedReceipt } from '../../services/delayed/already-held.ts';
 import type {
   ExchangeResult,
@@ -206,7 +206,7 @@ function failureFields(error: unknown) {
   return {
     code: isStoreError ? CODE_OF_STORE[error.kind] : 'internal',
     message:
-      replacementOf(error)?.message ??
+      tableRefusalOf(error)?.message ??
       storeDetail({
         sideEffects,
         isDiskFull: isDiskFull(error),

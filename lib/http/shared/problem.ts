@@ -2,9 +2,9 @@
 
 import {
   DISK_FULL_ADVICE,
-  replacementOf,
   StoreError,
   type StoreErrorKind,
+  tableRefusalOf,
 } from '../../ports/store-error.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../wire/error-codes.ts';
@@ -43,7 +43,7 @@ export function describeProblem(
     const detail =
       error.kind === 'corrupt'
         ? error.message
-        : (replacementOf(error)?.message ?? storeDetail(error));
+        : (tableRefusalOf(error)?.message ?? storeDetail(error));
     const { sideEffects } = error;
     return problem({ code: CODE_OF_STORE[error.kind], detail, sideEffects, details: {} }, request);
   }

@@ -79,9 +79,9 @@ export class Account {
     await this.serve(stage);
   }
 
-  deploy(table: string, bucket: string) {
+  deploy(table: string, bucket: string, { isFunction = false } = {}) {
     const openStore = (_, dependencies) => ({
-      ...openAws({ table, bucket }, dependencies),
+      ...openAws({ table, bucket }, { ...dependencies, ...(isFunction && { pauseMsMax: 0 }) }),
       lanes: 'stream',
     });
     return createApi({ store: 'aws', startMs: this.nowMs, openStore });
@@ -151,10 +151,14 @@ export class Account {
     expect((await this.use(table, bucket)).deleted, `${table} in ${bucket}`).toEqual([]);
   }
 
+  contents(table: string, bucket: string) {
+    return { items: this.tables.get(table).items(), names: this.buckets.get(bucket).names() };
+  }
+
   async expectNoChange(table: string, bucket: string): Promise<void> {
-    const before = this.buckets.get(bucket).names();
+    const before = this.contents(table, bucket);
     const { status } = await this.use(table, bucket);
-    const names = this.buckets.get(bucket).names();
-    expect({ status, names }, `${table} in ${bucket}`).toEqual({ status: 503, names: before });
+    const after = this.contents(table, bucket);
+    expect({ status, ...after }, `${table} in ${bucket}`).toEqual({ status: 503, ...before });
   }
 }

@@ -1,0 +1,258 @@
+/** Servers, functions and audits with another bucket than their table's. The stage has `table1` and `bucket1`. */
+import { randomBytes } from 'node:crypto';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { LAYOUT_KEY, RECHECK_MS } from '../../../lib/aws/shared/table-layout.ts';
+import { START_MS } from '../../support/api.ts';
+import { Account, HOUR_MS, NEVER } from './account.ts';
+
+vi.mock('../../../lib/aws/sdk/create-aws.ts');
+
+const SERVES = 'serves';
+const MISMATCH = 'table table1 belongs to the bucket bucket1, not bucket2; check --bucket';
+const REPAIR = 'varve audit --repair --store aws --bucket bucket1 --table table1';
+const WATCHER = { found() {}, progress() {} };
+
+let account: Account;
+
+beforeEach(async () => {
+  account = await Account.create();
+});
+
+const server = (bucket: string) => account.deploy('table1', bucket);
+const functions = (bucket = 'bucket1') => account.deploy('table1', bucket, { isFunction: true });
+const layout = (table = 'table1') => account.tables.get(table).get(LAYOUT_KEY);
+
+/** SERVES, or the error. */
+async function answer(api): Promise<string> {
+  const response = await api.call('GET /v1/streams/s');
+  if (response.status === 200) return SERVES;
+  expect(response.status).toBe(503);
+  return response.json().detail;
+}
+
+async function publish(api, stream: string, messages: object[] = [{ text: 'text' }]) {
+  const path = `/v1/streams/${stream}/messages?create=true`;
+  expect((await api.call(`POST ${path}`, { body: { messages } })).status).toBeLessThan(300);
+}
+
+const largeDelayed = () => ({ text: randomBytes(2_000).toString('hex'), delay_ms: HOUR_MS });
+
+/** Leaves the layout item as an earlier version would, which has recorded this bucket or none. */
+async function unbind(recorded?: string): Promise<void> {
+  const change = recorded
+    ? { update: 'SET #c = :c REMOVE #p', values: { ':c': { S: recorded } } }
+    : { update: 'REMOVE #p, #c, #n' };
+  await account.tables.get('table1').update({ key: LAYOUT_KEY, ...change }, 'repair');
+}
+
+async function loseObjects(): Promise<void> {
+  const objects = account.buckets.get('bucket1');
+  await objects.deleteMany(objects.names().filter((name) => !name.startsWith('replaced/')));
+}
+
+test.each([server, functions])(
+  'FD22: a process with another bucket names both, and changes nothing (%#)',
+  async (start) => {
+    await publish(server('bucket1'), 's', [largeDelayed()]);
+    account.nowMs += 2 * HOUR_MS;
+    const api = start(await account.addBucket());
+    const before = account.contents('table1', 'bucket2');
+
+    expect(await answer(api)).toContain(MISMATCH);
+    const published = await api.call('POST /v1/streams/new/messages?create=true', { body: 'text' });
+    expect(published.json().detail).toContain(MISMATCH);
+    await expect(api.maintain()).rejects.toThrow(MISMATCH);
+    await api.release().catch(() => {});
+    expect(account.contents('table1', 'bucket2')).toEqual(before);
+  },
+);
+
+test('FD22: the replacement record in another bucket does not stop the table', async () => {
+  const record = JSON.stringify({ by: 'restored', lineages: [START_MS] });
+  await account.buckets.get(await account.addBucket()).put('replaced/table1', Buffer.from(record));
+
+  await expect(functions('bucket2').maintain()).rejects.toThrow(MISMATCH);
+  expect(await answer(server('bucket1'))).toBe(SERVES);
+});
+
+test('FD22: a refused function samples again only after ten seconds', async () => {
+  const api = functions(await account.addBucket());
+  await answer(api);
+  await account.sync('bucket1', 'bucket2');
+
+  expect(await answer(api)).toContain('lacks the object');
+  await api.clock.advance(10_000);
+  expect(await answer(api)).toBe(SERVES);
+});
+
+test('FD23: servers move to a complete copy at once, and a running one does not move back', async () => {
+  const forgotten = server('bucket1');
+  await forgotten.maintain();
+  await account.addBucket('bucket1');
+
+  const moved = [server('bucket2'), server('bucket2')];
+  expect(await Promise.all(moved.map(answer))).toEqual([SERVES, SERVES]);
+  await forgotten.clock.advance(RECHECK_MS);
+  expect(await answer(forgotten)).toMatch(/bucket bucket2, not bucket1.*restart the server/);
+});
+
+test('FD23: a table stays for ten minutes after maintenance by functions, but its clone does not wait', async () => {
+  await functions().maintain();
+  await server('bucket1').maintain();
+  const clone = await account.addTable(account.tables.get('table1').items());
+  await account.addBucket('bucket1');
+  expect(await answer(account.deploy(clone, await account.addBucket('bucket1')))).toBe(SERVES);
+
+  account.nowMs += 10 * 60_000 - 1;
+  expect(await answer(server('bucket2'))).toContain("a stage's functions maintained it");
+  account.nowMs += 1;
+  expect(await answer(server('bucket2'))).toBe(SERVES);
+});
+
+const ADDITIONS = {
+  'the newest chunk': (api) => publish(api, 's'),
+  'a delayed body': (api) => publish(api, 's', [largeDelayed()]),
+  'a bulk': (api) => publish(api, 's', Array(200).fill({ text: 'text', delay_ms: HOUR_MS })),
+  async 'a bundle between other express messages'(api) {
+    await api.call('PUT /v1/streams/fast', { body: { storage_class: 'express' } });
+    for (let flushes = 0; flushes < 2; flushes++) {
+      await account.sync('bucket1', 'bucket2');
+      await publish(api, 'fast');
+      await api.clock.advance(RECHECK_MS);
+      await api.maintain();
+    }
+    for (let count = 0; count < 70; count++) await publish(api, 'fast');
+  },
+  async 'a packed segment'(api) {
+    for (let count = 0; count < 3; count++) await publish(api, 's');
+    await api.clock.advance(25 * HOUR_MS);
+    await publish(api, 's');
+    await account.sync('bucket1', 'bucket2');
+    await api.clock.advance(RECHECK_MS);
+    await api.maintain();
+  },
+  async 'a chunk behind many empty streams'(api) {
+    for (let index = 0; index < 150; index++) await api.call(`PUT /v1/streams/empty${index}`);
+    await publish(api, 's');
+  },
+};
+
+test.each(Object.keys(ADDITIONS))('FD23: a table moves only once the copy has %s', async (kind) => {
+  await account.addBucket('bucket1');
+  await ADDITIONS[kind](server('bucket1'));
+
+  expect(await answer(server('bucket2'))).toContain('bucket2 lacks the object');
+  await account.sync('bucket1', 'bucket2');
+  expect(await answer(server('bucket2'))).toBe(SERVES);
+});
+
+test('FD23: a move does not need the delayed bodies of a deleted stream', async () => {
+  await account.addBucket('bucket1');
+  const api = server('bucket1');
+  await publish(api, 'gone', [largeDelayed()]);
+  await api.call('DELETE /v1/streams/gone');
+
+  expect(await answer(server('bucket2'))).toBe(SERVES);
+});
+
+test.each(['bucket1', undefined])(
+  'FD24: an upgrade survives a missing object and a wrong first server (recorded: %s)',
+  async (recorded) => {
+    await loseObjects();
+    await publish(server('bucket1'), 's');
+    await unbind(recorded);
+
+    await account.expectNoChange('table1', await account.addBucket());
+    expect(await answer(server('bucket1'))).toBe(SERVES);
+  },
+);
+
+test('FD24: functions take their table back from a server at once, and record their bucket again', async () => {
+  const stage = functions();
+  await stage.maintain();
+  account.nowMs += HOUR_MS;
+  await server(await account.addBucket('bucket1')).maintain();
+  expect(await layout()).toMatchObject({ c: { S: 'bucket2' } });
+
+  await stage.clock.advance(HOUR_MS);
+  await stage.maintain();
+  expect(await layout()).toMatchObject({ c: { S: 'bucket1' }, p: { S: 'table1/bucket1' } });
+  expect(await answer(server('bucket2'))).toContain(MISMATCH);
+});
+
+test.each([server, functions])(
+  'FD24: the right bucket wins over one that an earlier version recorded (%#)',
+  async (start) => {
+    await unbind(await account.addBucket());
+
+    expect(await answer(start('bucket1'))).toBe(SERVES);
+    await account.expectNoChange('table1', 'bucket2');
+  },
+);
+
+test('FD24: a clone that 0.7.0 maintained serves although its drill has claimed its bucket', async () => {
+  const items = account.tables.get('table1').items();
+  const clone = await account.addTable(items);
+  await account.repair(await account.addTable(items), await account.addBucket('bucket1'));
+
+  expect(await account.use(clone, 'bucket2')).toMatchObject({ status: 200, deleted: [] });
+});
+
+test.each(['bucket2', undefined])(
+  'FD24 FD25: if no bucket is evidently right, the error names the repair, which decides (recorded: %s)',
+  async (recorded) => {
+    await loseObjects();
+    await unbind(recorded);
+
+    expect(await answer(server('bucket1'))).toContain(REPAIR);
+    await account.repair('table1', 'bucket1');
+    expect(await answer(server('bucket1'))).toBe(SERVES);
+  },
+);
+
+test('FD25: an audit reads another bucket and warns, but accepts no loss there', async () => {
+  const warn = vi.fn();
+  const audit = account.open('table1', await account.addBucket(), { warn });
+  const before = account.contents('table1', 'bucket2');
+  const found = vi.fn();
+
+  await audit.run({ ...WATCHER, found }, NEVER);
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining(MISMATCH));
+  expect(found).toHaveBeenCalledWith(expect.objectContaining({ kind: 'dangling' }));
+  await expect(audit.run({ ...WATCHER, skipped() {} }, NEVER)).rejects.toThrow(MISMATCH);
+  expect(account.contents('table1', 'bucket2')).toEqual(before);
+});
+
+test('FD25: a repair moves a table without a sample, but not from its functions', async () => {
+  await functions().maintain();
+  const before = account.contents('table1', await account.addBucket());
+  await expect(account.repair('table1', 'bucket2')).rejects.toThrow('functions maintained it');
+  expect(account.contents('table1', 'bucket2')).toEqual(before);
+
+  account.nowMs += HOUR_MS;
+  expect(await account.repair('table1', 'bucket2')).toContain(
+    'moved table table1 from the bucket bucket1 to bucket2',
+  );
+});
+
+test("FD24: a clone's repair is recorded as 0.8.0 does it, and that record binds the clone", async () => {
+  const clone = await account.copyOf(account.stages[0]);
+  await account.repair(clone, await account.addBucket('bucket1'));
+  expect(await layout(clone)).toMatchObject({ h: { S: 'table2/bucket2' } });
+
+  await account.tables.get(clone).update({ key: LAYOUT_KEY, update: 'REMOVE #p' }, 'repair');
+  await account.expectNoChange(clone, 'bucket1');
+});
+
+test('FD26: a bucket gets its claim only once it has another object', async () => {
+  const api = account.deploy(await account.addTable([]), await account.addBucket());
+  const objects = account.buckets.get('bucket2');
+  await api.call('PUT /v1/streams/s');
+  await api.maintain();
+  expect(objects.names()).toEqual([]);
+
+  await publish(api, 's');
+  await api.clock.advance(RECHECK_MS);
+  await api.maintain();
+  expect(objects.names()).toContainEqual(expect.stringContaining('replaced/claims/'));
+});
