@@ -16,6 +16,10 @@ function cloning(name: string, what: string, patch: Patch): Mutation {
   return { ...replacing(name, what, patch), scenario: 'cloning' };
 }
 
+function changingBuckets(name: string, what: string, patch: Patch): Mutation {
+  return { ...replacing(name, what, patch), scenario: 'changing-buckets' };
+}
+
 export const RESTORE_MUTATIONS: readonly Mutation[] = [
   mutation('restore-ignores-totals', "accepts restored rows that differ from the root's totals", {
     find: 'totalsAgree(state, rows) &&',
@@ -101,6 +105,59 @@ export const RESTORE_MUTATIONS: readonly Mutation[] = [
   cloning('claim-from-serving', 'takes the claim of a clone that serves', {
     file: 'take-over.ts',
     find: ' || (await judgeHolder(context, holder))',
+    replace: '',
+  }),
+  changingBuckets('bucket-unversioned', 'binds a table that another first start has bound', {
+    file: 'table-standing.ts',
+    find: "['g', 'v']",
+    replace: "['v']",
+  }),
+  changingBuckets(
+    'bucket-binding-assumed',
+    'serves after it has lost the race of two first starts',
+    {
+      file: 'bind-bucket.ts',
+      find: "'versioned')).kind === 'done'",
+      replace: "'versioned')).kind",
+    },
+  ),
+  changingBuckets('bucket-move-assumed', 'serves after its move has failed', {
+    file: 'bind-bucket.ts',
+    find: "moved.kind === 'done'",
+    replace: 'true',
+  }),
+  changingBuckets(
+    'bucket-move-ignores-restart',
+    'moves a table whose stage has restarted since the checks',
+    {
+      file: 'bind-bucket.ts',
+      find: ', unchanged]',
+      replace: ']',
+    },
+  ),
+  changingBuckets('bucket-move-beside-functions', 'moves a table that functions maintain', {
+    file: 'bind-bucket.ts',
+    find: 'nowMs() - functionRun.seenMs >= IDLE_MS_MIN',
+    replace: 'true',
+  }),
+  changingBuckets('bucket-functions-wait', 'keeps functions from taking their table back', {
+    file: 'bind-bucket.ts',
+    find: ' || functionRun.bucket === bucket',
+    replace: '',
+  }),
+  changingBuckets('bucket-unsampled', 'moves a table to an outdated bucket', {
+    file: 'admit-process.ts',
+    find: '[checkRelatives, checkObjects]',
+    replace: '[checkRelatives]',
+  }),
+  changingBuckets('bucket-first-wins', 'binds a table that names no bucket to an empty one', {
+    file: 'admit-process.ts',
+    find: 'found > 0',
+    replace: 'true',
+  }),
+  changingBuckets('bucket-moved-back', 'lets a running server take its table back', {
+    file: 'admit-process.ts',
+    find: 'wasAdmitted = true;',
     replace: '',
   }),
 ];

@@ -116,6 +116,8 @@ async function begin(world: World, { seed }: { readonly seed: number }): Promise
   const chance = createChance(seed, 'claim');
   const calm = world.process('before', { faults: CALM, skewMs: 0 });
   const stage = new ClaimStage(world, () => calm.clock.nowMs());
+  // An empty bucket gets no claim.
+  await world.objects.put('message', Uint8Array.of(1));
   calm.run(() => openService(stage, calm, { name: ORIGINAL, bucket: 'original' })(false));
   await runOut(stage);
   for (const name of COPIES)

@@ -13,6 +13,7 @@ import { RETURN_SCENARIOS } from '../delivery/return-scenario.ts';
 import { STORM } from '../faults.ts';
 import { MQTT_SCENARIOS } from '../mqtt/mqtt-scenarios.ts';
 import { PUSH_SCENARIOS } from '../push/push-scenarios.ts';
+import { BUCKET_SCENARIO } from './bucket-scenario.ts';
 import { BULK_SCENARIOS } from './bulk-scenarios.ts';
 import {
   changeLimits,
@@ -245,6 +246,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'upgrading', begin: beginUpgrade, cast: [], finish: async () => {} },
   REPLACEMENT_SCENARIO,
   CLAIM_SCENARIO,
+  BUCKET_SCENARIO,
   {
     name: 'everything',
     streams: 2,
