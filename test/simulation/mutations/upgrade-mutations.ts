@@ -58,9 +58,6 @@ export const UPGRADE_MUTATIONS: readonly Mutation[] = [
     ...common,
     name: 'refuse-from-cache',
     what: 'refuses a feature because of a cached layout',
-    patches: change(
-      'stateOf(await openLayout(table, clock), clock)',
-      'stateOf(await check(), clock)',
-    ),
+    patches: change('stateOf(await open(), clock)', 'stateOf(await check(), clock)'),
   },
 ];
