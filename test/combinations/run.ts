@@ -75,8 +75,10 @@ export class Run implements Context {
       'PUT',
       Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== null)),
     );
-    await this.switchTo(consumer);
+    // A target protects its group from `inactive_after`, so it comes before the backlog.
+    if (settings.inactive_after && limit) await this.switchTo(consumer);
     if (limit) await this.#raceRetention(limit);
+    if (!this.#stopConsumer) await this.switchTo(consumer);
     await this.#publish();
     for (let round = 0; round < (limit ? RACED_ROUNDS : ROUNDS); round++) {
       for (let left = 1 + this.chance.below(OPERATIONS_MAX); left > 0; left--) {
@@ -102,6 +104,7 @@ export class Run implements Context {
       return outcome;
     };
     for (let count = 0; count < BACKLOG_PUBLISHES; count++) await this.#publish();
+    await this.#pass(10);
   }
 
   /** Returns the first retained offset. */

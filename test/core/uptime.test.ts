@@ -116,3 +116,29 @@ test.for(['', '{}', '{"seenMs":1,"downtimes":[[1]]}', null])(
     expect(decodeUptime(text)).toBeUndefined();
   },
 );
+
+test('CL8: a forward step counts as the latest that it can have been', () => {
+  const last = { nowMs: START, elapsedMs: HOUR };
+  const now = { nowMs: START + HOUR + MINUTE, elapsedMs: HOUR + MINUTE };
+  const uptime = observe(running, { last, now });
+  expect(endOfDisuse(uptime, START + MINUTE, MINUTE)).toBe(now.nowMs + MINUTE);
+});
+
+test("CL8: a use that was dated by a clock behind the table's keeps its whole period", () => {
+  const ran = observe(running, { fromMs: START, ranMs: 5 * HOUR });
+  const behind = observe(ran, { fromMs: ran.seenMs - HOUR, tableMs: ran.seenMs });
+  const right = observe(behind, { fromMs: ran.seenMs });
+  expect(endOfDisuse(right, ran.seenMs - HOUR, MINUTE)).toBe(ran.seenMs + MINUTE);
+});
+
+test("CL8 CL9: a stop and a step are waited for by the table's clock", () => {
+  const stopped = { seenMs: START, downtimes: [], skewMs: -HOUR, isStopped: true };
+  expect(endOfDisuse(stopped, 0, MINUTE)).toBeGreaterThan(START + HOUR);
+  expect(isAgeInDoubt({ skewMs: HOUR, steppedMs: START }, START - HOUR)).toBe(true);
+});
+
+test("CL8: a step behind the table's clock keeps the downtime up to the new time", () => {
+  const step = { fromMs: START, ranMs: MINUTE, stepMs: -HOUR, tableMs: START + MINUTE };
+  const right = observe(observe(running, step), { fromMs: START + MINUTE });
+  expect(endOfDisuse(right, START - 2 * HOUR, HOUR)).toBe(START + MINUTE + HOUR);
+});

@@ -317,7 +317,7 @@ test.for([
 ])('CDK3: a rollback does not return a queue to %j under the policy %j', async ([own, policy]) => {
   await using stack = createStack();
   const of = (fields) => ({
-    queues: [{ name: 'q', ...fields }],
+    queues: [{ name: 'q', count_deliveries: false, ...fields }],
     policies: [{ name: 'p', pattern: 'q', ...policy }],
   });
   await stack.create(of(own));

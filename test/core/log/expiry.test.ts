@@ -28,3 +28,11 @@ test("T23: after a late check, the countdown starts again by the store's clock",
 test('T21: an internal stream never expires', () => {
   expect(deleteAfterMs(MQTT_STREAM, { delete_after: afterMs })).toBeUndefined();
 });
+
+test('T21: a change of settings starts the countdown again', () => {
+  const check = { state: { ...state, revision: 2 }, afterMs, nowMs: 2 * afterMs };
+  expect(advanceCountdown(countdown, check)).toMatchObject({
+    isOver: false,
+    countdown: { sinceMs: 2 * afterMs },
+  });
+});
