@@ -1,6 +1,7 @@
 /** Keeps a rollback from tightening a setting that removes messages, because nobody chose to remove them (SPEC CDK3). */
 
-import type { ImportResult } from '../client/connect.ts';
+import type { Group, ImportResult, Queue } from '../client/connect.ts';
+import { DEAD_LETTER_FIELDS, isDefaultExchange } from '../core/dead-letters/target.ts';
 import { GROUP_FIELDS } from '../core/groups/parse-group.ts';
 import { STREAM_FIELDS } from '../core/log/settings.ts';
 import { type RemovingTable, tightenedFields } from '../core/log/tightening.ts';
@@ -16,6 +17,7 @@ import { QUEUE_FIELDS } from '../core/queues/queue-settings.ts';
 import { asFields } from '../wire/fields.ts';
 import {
   type Changes,
+  entriesOf,
   type Fields,
   finish,
   nameOf,
@@ -42,6 +44,7 @@ export function withoutTightening(
   report: KeptReporter,
 ): Changes {
   const policies = new PolicyRollback(stage, report);
+  const resources = [stage, entriesOf(changes)];
   const sections = Object.entries(changes).map(([section, positions]) => {
     const existing = new Map(stage[section]?.map((entry) => [nameOf(entry), entry]));
     const restore = (entry: Fields): Fields | Fields[] => {
@@ -50,12 +53,53 @@ export function withoutTightening(
       if (live === undefined) return entry;
       const fields = tightenedIn(section, live, entry);
       if (section === 'queues') fields.push(...policies.overriddenBy(live, entry));
+      fields.push(...misdirectingFields(live, entry, resources));
       if (fields.length > 0) report({ section, name: entry['name'], fields: [...new Set(fields)] });
       return withValuesOf(withImplied(live), fields, entry);
     };
     return [section, positions.map((entries) => entries.flatMap(restore))];
   });
   return Object.fromEntries(sections);
+}
+
+function misdirectingFields(
+  live: Fields,
+  restored: Fields,
+  resources: readonly Sections[],
+): string[] {
+  const isLost = hasDestination(live, resources) && hasDestination(restored, resources) === false;
+  return isLost ? Object.keys(DEAD_LETTER_FIELDS) : [];
+}
+
+/** Whether the entry's dead-letter queue or exchange is among the resources. Undefined if it names none. */
+function hasDestination(entry: Fields, resources: readonly Sections[]): boolean | undefined {
+  const { dead_letter_exchange: exchange, dead_letter_routing_key: key } = entry;
+  const has = (section: string, name: unknown): boolean =>
+    resources.some((sections) => sections[section]?.some((one) => one['name'] === name));
+  if (typeof exchange !== 'string') return undefined;
+  // An export leaves out the built-in exchanges.
+  if (!isDefaultExchange(exchange))
+    return exchange.startsWith('amq.') || has('exchanges', exchange);
+  return typeof key === 'string' ? has('queues', key) || has('streams', key) : undefined;
+}
+
+/**
+ * A push target suspends `expires` and `inactive_after`, and retains retries. Before a rollback deletes it, this gives
+ * the messages that wait the same protection by settings, and returns their names.
+ */
+export async function protectBacklog(source: Group | Queue): Promise<string[]> {
+  const described = await source.describe();
+  const settings = withImplied(asFields(described.settings));
+  const change: Record<string, unknown> = {};
+  if ('lag' in described) {
+    const started = described.ready + described.deferred + described.inflight;
+    if (started > 0 && !settings['retain_retries']) change['retain_retries'] = true;
+    if (started + described.lag.messages > 0 && settings['inactive_after'])
+      change['inactive_after'] = null;
+  } else if (described.depth > 0 && settings['expires']) change['expires'] = null;
+  const fields = Object.keys(change);
+  if (fields.length > 0) await source.update(change);
+  return fields;
 }
 
 /** For a broker's export, whose entries only a dry run translates. Any change of a policy may tighten its resources. */

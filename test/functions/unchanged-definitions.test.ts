@@ -2,6 +2,7 @@
 import process from 'node:process';
 import { expect, test } from 'vitest';
 import { queueReference, readGroup } from '../../lib/services/groups/load-group.ts';
+import { nack, receive } from '../support/groups/group-steps.ts';
 import { createStack, UPDATED } from './fake-stack.ts';
 
 const DOCUMENT = {
@@ -325,6 +326,36 @@ test.for([
   const { deployed, restored } = await rolledBack(stack, of(own), of());
 
   expect(restored).toEqual(deployed);
+});
+
+test('CDK3: a rollback does not return to a dead-letter queue that does not exist', async () => {
+  await using stack = createStack();
+  const of = (dead_letter_queue) => ({
+    queues: [{ name: 'q', dead_letter_queue }, { name: 'dead' }],
+  });
+  await stack.create(of('daed'));
+
+  const { deployed, restored } = await rolledBack(stack, of('daed'), of('dead'));
+
+  expect(restored).toEqual(deployed);
+});
+
+test('CDK3: a rollback that deletes targets keeps their backlog, and changes no idle queue', async () => {
+  await using stack = createStack();
+  const of = (push) => ({
+    streams: [{ name: 's' }],
+    groups: [{ stream: 's', name: 'g', inactive_after: '1h', push }],
+    queues: ['busy', 'idle'].map((name) => ({ name, expires: '1h', push })),
+  });
+  await stack.create(of());
+  for (const path of ['streams/s', 'queues/busy'])
+    await stack.api.call(`POST /v1/${path}/messages`, { body: { messages: [{ text: 'a' }] } });
+  await nack(stack.api, await receive(stack.api));
+
+  const { restored } = await rolledBack(stack, of(), of({ function: 'f' }));
+
+  expect(restored.groups).toEqual([{ stream: 's', name: 'g', retain_retries: true }]);
+  expect(restored.queues).toEqual([{ name: 'busy' }, { name: 'idle', expires: '1h' }]);
 });
 
 test.for(['policies', 'operator_policies'])(
