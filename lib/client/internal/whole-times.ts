@@ -34,7 +34,7 @@ const TIME_FIELDS: ReadonlySet<string> = new Set([
 const PARENT_FIELDS: ReadonlySet<string> = new Set(['backoff', 'definition', 'rate']);
 
 /** As in `${seconds}s`. With fewer decimals, every unit but `ms` gives whole milliseconds. */
-const FINE_DURATION = /^[0-9]+\.(?:[0-9]+ms|[0-9]{4,}[smhD])$/;
+const FINE_DURATION = /\.(?:[0-9]+ms|[0-9]{4})/;
 
 /** Leaves any other value for the service to judge. */
 export function wholeTime<Value>(value: Value): Value | number | string {

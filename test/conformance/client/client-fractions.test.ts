@@ -28,6 +28,7 @@ test.for([
   ['queue', 60_000.37],
   ['stream', 60_000.37],
   ['queue', '60.0004s'],
+  ['queue', 'PT1M0.0004S'],
 ])(
   'LR29: a nack in a %s waits for all of %j, and uses no attempt',
   async ([kind, delay], { api }) => {
