@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { decodeRowItem } from '../../../lib/aws/groups/row-item.ts';
 import { rowOffset } from '../../../lib/core/groups/delivery-row.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { forwardDead } from '../../../lib/services/dead-letters/forward-dead.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi } from '../../support/api.ts';
@@ -103,6 +104,48 @@ test('T29: pages during which a whole plan passed prove nothing', async () => {
     await reject();
     const page = await send();
     await rejectUnforwarded();
+    return page;
+  });
+  expect(committed).toBe(0);
+});
+
+test('T29: rows without a destination do not hide a later one', async () => {
+  const { reject, rejectUnforwarded, held } = await setUp();
+  await reject();
+  await reject();
+  await rejectUnforwarded();
+  expect(await held((send) => send())).toBe(2);
+});
+
+test('T29: a row that a plan takes during the last scan holds through that plan', async () => {
+  const { api, held } = await setUp({ retain_retries: true, backoff: { base: 0 } });
+  await newQueue(api, 'dead');
+  await publishEach(api, 1);
+  await nack(api, await receive(api));
+  const claim = await receive(api);
+  const sweeps = vi.spyOn(api.components.sweeps, 'run').mockRejectedValue(unavailableError('down'));
+  const committed = await held(async (send, at) => {
+    if (at === 0) await nack(api, claim, { terminal: true });
+    if (at === 1) {
+      sweeps.mockRestore();
+      vi.spyOn(api.components.appends, 'submit').mockRejectedValue(unavailableError('down'));
+      await expect(
+        forwardDead(api.components, { stream: 's', group: 'g' }, new Set()),
+      ).rejects.toThrow();
+    }
+    return await send();
+  });
+  expect(committed).toBe(0);
+});
+
+test('T29: a passed row holds if it is redriven and dies again before the second scan', async () => {
+  const { api, reject, held } = await setUp();
+  await reject();
+  vi.spyOn(api.components.sweeps, 'run').mockRejectedValue(unavailableError('down'));
+  const committed = await held(async (send, at) => {
+    const page = await send();
+    if (at === 0)
+      await redrive(api).then(async () => nack(api, await receive(api), { terminal: true }));
     return page;
   });
   expect(committed).toBe(0);
