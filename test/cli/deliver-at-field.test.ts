@@ -1,5 +1,6 @@
 /** `varve publish --deliver-at-field`, on the AWS store in memory. */
 
+import { writeFileSync } from 'node:fs';
 import { PassThrough } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { DateColumn } from '../../lib/cli/input/date-column.ts';
@@ -9,6 +10,7 @@ import { createApi, START_MS } from '../support/api.ts';
 import { runCli } from '../support/cli.ts';
 import { listHeld, passMs } from '../support/delayed-steps.ts';
 import { createFetchApp } from '../support/http/fetch-app.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 
 const BERLIN = { path: 'at', timezone: 'Europe/Berlin' };
 const KEYED_CSV = '--create --format csv --idempotency-key-field id --timezone Europe/Berlin';
@@ -226,6 +228,7 @@ test.for([
   [['25.03.2030'], 'does not fit --date-order mdy', 'mdy'],
   [['2030/04/02'], 'does not fit --date-order dmy', 'dmy'],
   [['02/04/2030'], 'does not fit --date-order ymd', 'ymd'],
+  [['01/02/30'], 'does not fit --date-order ymd', 'ymd'],
   [['2/4/3'], 'does not fit --date-order dmy', 'dmy'],
 ])('L35 L33: the last of %j is refused: %s', ([cells, problem, order]) => {
   expect(() => lastDay(cells, order)).toThrow(problem);
@@ -255,4 +258,30 @@ test.for([
   ]);
 
   expect(err).toMatch(problem);
+});
+
+test('L33: a file that contradicts --date-order sends nothing, also after another bad row', async () => {
+  const { api, sizes, publish } = start();
+  using folder = temporaryFolder();
+  const file = `${folder.path}/mail.csv`;
+  writeFileSync(file, 'id,at\n1,1/2/30 9:00\n2,\n3,1/13/30 9:00\n');
+  const run = (order) => publish(`${KEYED_CSV} --file ${file} --date-order ${order}`);
+
+  expect((await run('dmy')).err).toMatch(/row 4: .* does not fit .* So far: 0 stored\n$/);
+  expect(sizes).toEqual([]);
+  expect((await run('mdy')).err).toMatch(/row 3: .* is empty/);
+  expect(await listHeld(api)).toMatchObject([{ due: Date.parse('2030-01-02T08:00Z') }]);
+});
+
+test.for([
+  [`${KEYED_CSV} --date-order dmy`, 'new idempotency keys'],
+  [KEYED_CSV, 'new idempotency keys'],
+  ['--create --format csv --timezone UTC --date-order dmy', 'a new --publisher'],
+])('L33 L35: with %s, rows sent in a contradicted order need %s', async ([flags, remedy]) => {
+  const { err } = await start().publish(flags, [
+    'id,at\n1,13/1/2030 9:00\n2,1/2/2030 9:00\n3,1/13/2030 9:00\n',
+  ]);
+
+  expect(err).toMatch(new RegExp(`row 4: .*2 delayed.*may have wrong dates.*cancel.*${remedy}`));
+  expect(err).not.toContain('same input');
 });

@@ -17,7 +17,7 @@ import {
   MESSAGE_BYTES_MAX,
   MESSAGES_PER_REQUEST_MAX,
 } from '../../wire/request-limits.ts';
-import { DATE_ORDERS, DateColumn, type DateOrder } from '../input/date-column.ts';
+import { contradictsOrder, DATE_ORDERS, DateColumn, type DateOrder } from '../input/date-column.ts';
 import { type BodyLine, fullBatches } from '../input/full-batches.ts';
 import { syntaxError, tooLarge } from '../input/json-records.ts';
 import { firstCharacter, looksLikeJson, withoutBom } from '../input/lines.ts';
@@ -26,6 +26,7 @@ import { idempotencyKeyOf, isIdempotencyKey, keyOf, printedMessage } from '../in
 import { rowTime } from '../input/row-time.ts';
 import { SharedKeys } from '../input/shared-keys.ts';
 import {
+  canReadTwice,
   type Format,
   formatOf,
   type Input,
@@ -70,6 +71,7 @@ interface Options {
   readonly deliverAt?: number | string;
   readonly deliverAtField?: string;
   readonly timezone?: string;
+  readonly dateOrder?: DateOrder;
   readonly dates: DateColumn;
   readonly publisher?: string;
 }
@@ -240,6 +242,7 @@ async function publish(context: Context, options: Options, input: Input): Promis
   };
   const sharedKeys = new SharedKeys(input.unit, warn);
   try {
+    await checkDateOrder(context, options);
     for await (const batch of requests(input, options, sharedKeys)) {
       await upload.send(batch);
       status(`${bar(input.progress?.())}${summary(upload.totals)} `);
@@ -265,6 +268,41 @@ async function publish(context: Context, options: Options, input: Input): Promis
     throw new Error('some messages matched no binding and were discarded; check --routing-key');
 }
 
+/** A wrong order shows only at a later row, so a file is read once before any row is sent (SPEC L33). */
+async function checkDateOrder(context: Context, options: Options): Promise<void> {
+  if (options.dateOrder === undefined || !canReadTwice(options)) return;
+  const silent = { host: context.host, interrupt: () => context.interrupt(), warn: () => {} };
+  const input = open(silent, options);
+  let number = 0;
+  try {
+    for await (const chunk of input.bodies) {
+      for (const record of chunk) checkRowOrder(record, ++number, options);
+    }
+  } catch (error) {
+    // The upload reports any other fault when it gets there.
+    if (contradictsOrder(error) || asFields(error)['name'] === 'AbortError') throw error;
+  } finally {
+    input.close?.();
+  }
+}
+
+function checkRowOrder(record: Buffer, number: number, options: Options): void {
+  try {
+    deliverAtOf(contentOf(withoutBom(record), options.format).body, options);
+  } catch (cause) {
+    if (contradictsOrder(cause)) throw new LineError(number, { cause });
+  }
+}
+
+function wrongDatesAdvice(options: Options): string {
+  const needs = [
+    ...(hasKeys(options) ? ['new idempotency keys'] : []),
+    ...(options.publisher ? ['a new --publisher name'] : []),
+  ];
+  const how = needs.length > 0 ? ` with ${needs.join(' and ')}` : '';
+  return `The messages already sent may have wrong dates, which another run does not correct: cancel them with "varve delayed cancel", and then send them${how}`;
+}
+
 function failure(error: unknown, { totals, through }: Upload, options: Options & Input): Error {
   const { unit, publisher } = options;
   const { name, message, sideEffects } = asFields(error);
@@ -273,7 +311,8 @@ function failure(error: unknown, { totals, through }: Upload, options: Options &
   parts.push(`So far: ${summary(totals)}${through > 0 ? `, through ${unit} ${through}` : ''}`);
   if (sideEffects === 'possible') parts.push('The last request may have stored more');
   const how = publisher ? `with --publisher ${publisher}` : hasKeys(options) && 'again';
-  if (how && (through > 0 || sideEffects === 'possible'))
+  if (through > 0 && contradictsOrder(error)) parts.push(wrongDatesAdvice(options));
+  else if (how && (through > 0 || sideEffects === 'possible'))
     parts.push(`To resume without duplicates, send the same input ${how}`);
   return new Error(parts.join('. '), { cause: error });
 }

@@ -31,9 +31,17 @@ const NO_DATE = `is not a date and time in digits, or with an English month name
 /** Its message continues a sentence that starts with the cell. */
 export class TimeError extends Error {}
 
+/** The date casts doubt on the order in which earlier rows were read. */
+class OrderError extends TimeError {}
+
+export function contradictsOrder(error: unknown): boolean {
+  return error instanceof OrderError || (error instanceof Error && contradictsOrder(error.cause));
+}
+
 export class DateColumn {
   readonly #given: DateOrder | undefined;
   readonly #proved = new Set<DateOrder>();
+  #hasUsedProof = false;
 
   constructor(order?: DateOrder) {
     this.#given = order;
@@ -56,8 +64,8 @@ export class DateColumn {
     if (ISO_DATE.test(text)) return parts;
     if (this.#given === undefined) return arranged(parts, this.#infer(parts, separator));
     const date = arranged(parts, this.#given);
-    if (isPlausible(date)) return date;
-    throw new TimeError(`does not fit --date-order ${this.#given}; correct the date or the flag`);
+    if (isPlausible(date) && monthHasDay(date)) return date;
+    throw new OrderError(`does not fit --date-order ${this.#given}; correct the date or the flag`);
   }
 
   /** With dots the day comes first by convention, which proves nothing about other rows. */
@@ -67,11 +75,16 @@ export class DateColumn {
     if (separator === '.' || Number(first) === Number(second)) return 'dmy';
     if (Number(first) > 12 || Number(second) > 12) {
       const order = Number(first) > 12 ? 'dmy' : 'mdy';
+      if (this.#hasUsedProof && !this.#proved.has(order))
+        throw new OrderError(`contradicts the date order of earlier rows; ${REFORMAT}`);
       this.#proved.add(order);
       return order;
     }
     const [proved, ...others] = this.#proved;
-    if (proved !== undefined && others.length === 0) return proved;
+    if (proved !== undefined && others.length === 0) {
+      this.#hasUsedProof = true;
+      return proved;
+    }
     const remedy = proved
       ? `earlier rows have both orders, so no --date-order fits; ${REFORMAT}`
       : `add --date-order dmy or --date-order mdy, or ${REFORMAT}`;
@@ -100,6 +113,11 @@ function isPlausible([year, month, day]: DateParts): boolean {
   const isWithin = (digits: string, max: number): boolean =>
     /^\d\d?$/.test(digits) && Number(digits) >= 1 && Number(digits) <= max;
   return /^(?:\d\d){1,2}$/.test(year) && isWithin(month, 12) && isWithin(day, 31);
+}
+
+function monthHasDay([year, month, day]: DateParts): boolean {
+  const ms = Date.UTC(Number(year.padStart(4, '20')), Number(month) - 1, Number(day));
+  return new Date(ms).getUTCDate() === Number(day);
 }
 
 /** Takes three or more letters of the name. Any other word gives 0. */

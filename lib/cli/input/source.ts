@@ -115,7 +115,15 @@ export function formatOf(options: SourceOptions): Format {
   return format;
 }
 
-export function open(context: Context, options: SourceOptions): Input {
+/** On macOS, the readers of a descriptor such as /dev/stdin share one position. */
+export function canReadTwice({ file = '-' }: SourceOptions): boolean {
+  return file !== '-' && !/^\/dev\/(?:stdin|fd\/)/.test(file) && statSync(file).isFile();
+}
+
+export function open(
+  context: Pick<Context, 'host' | 'warn' | 'interrupt'>,
+  options: SourceOptions,
+): Input {
   const { file = '-' } = options;
   const stat = file === '-' ? undefined : statSync(file, { throwIfNoEntry: false });
   if (file !== '-' && (stat === undefined || stat.isDirectory()))
