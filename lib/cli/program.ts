@@ -2,7 +2,7 @@
 
 import { Command, CommanderError } from 'commander';
 import { ClientError } from '../client/client-error.ts';
-import { withProxyAdvice } from '../core/outgoing-proxy.ts';
+import { needsProxyLogin, withProxyAdvice, withProxyFor } from '../core/outgoing-proxy.ts';
 import { printableLines } from '../core/quote.ts';
 import { VERSION } from '../version.ts';
 import { asFields } from '../wire/fields.ts';
@@ -109,10 +109,12 @@ export async function run(args: readonly string[], host: Host): Promise<number> 
 async function report(error: unknown, context: Context, command: Command): Promise<number> {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT.usage;
   const problem = error instanceof Error ? error.message : String(error);
+  const { env } = context.host;
+  const url = unreachedUrl(error, context);
   const message = staysDirect(command.name())
     ? problem
-    : withProxyAdvice(problem, error, context.host.env);
-  const cause = error instanceof ClientError ? error : asFields(error)['cause'];
+    : withProxyAdvice(problem, error, url ? withProxyFor(url, env) : env);
+  const cause = causeOf(error);
   if (!(cause instanceof ClientError)) {
     context.warn(message);
     return error instanceof UsageError ? EXIT.usage : EXIT.failed;
@@ -136,12 +138,21 @@ async function report(error: unknown, context: Context, command: Command): Promi
     );
   if (cause.status === 403 && cause.code === 'bad_gateway' && !context.address.service)
     context.warn('to sign requests to this host, add --sign lambda or --sign execute-api');
-  if (cause.code === 'connection_failed') {
+  if (cause.code === 'connection_failed' && !needsProxyLogin(cause)) {
     context.warn(
       `is Varve running at ${context.address.url}? Start it with "varve serve", or set --url`,
     );
   }
   return exitCode(cause);
+}
+
+function causeOf(error: unknown): unknown {
+  return error instanceof ClientError ? error : asFields(error)['cause'];
+}
+
+function unreachedUrl(error: unknown, context: Context): string | undefined {
+  if (error instanceof DestinationError) return undefined;
+  return asFields(causeOf(error))['code'] === 'connection_failed' ? context.address.url : undefined;
 }
 
 function exitCode({ status, code, retryable }: ClientError): number {

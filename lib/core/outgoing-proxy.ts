@@ -6,7 +6,8 @@ import { asFields } from '../wire/fields.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-export const PROXY_VARIABLES = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'];
+const HTTP_VARIABLES = ['http_proxy', 'HTTP_PROXY'];
+export const PROXY_VARIABLES = ['https_proxy', 'HTTPS_PROXY', ...HTTP_VARIABLES];
 const CONNECTION_FAILURE =
   /^(?:E(?:CONNREFUSED|CONNRESET|NOTFOUND|AI_AGAIN|TIMEDOUT|HOSTUNREACH|NETUNREACH)|ERR_PROXY_\w+|UND_ERR_\w+|TimeoutError|AttemptTimeout|connection_failed)$/;
 const CAUSES_MAX = 8;
@@ -19,14 +20,48 @@ export function usesProxy(env: Environment): boolean {
 export function withProxyAdvice(message: string, error: unknown, env: Environment): string {
   const variable = proxyVariable(env);
   if (variable === undefined || !isConnectionFailure(error)) return message;
-  const advice = usesProxy(env)
+  const status = tunnelStatus(error);
+  const problem = status
+    ? message.replace(/Request was cancelled\.?/, `the proxy answered ${status}`)
+    : message;
+  return `${problem.replace(/\.$/, '')}. ${remedy(error, variable, env)}`;
+}
+
+export function needsProxyLogin(error: unknown): boolean {
+  return tunnelStatus(error) === 407;
+}
+
+function remedy(error: unknown, variable: string, env: Environment): string {
+  if (needsProxyLogin(error))
+    return `The proxy in ${variable} needs a valid login; put it in that URL, percent-encoded, as in http://user:password@proxy.example:3128`;
+  return usesProxy(env)
     ? `Check the proxy in ${variable}, or list the host in NO_PROXY to connect directly`
     : `To connect through the proxy in ${variable}, set VARVE_USE_PROXY=1`;
-  return `${message.replace(/\.$/, '')}. ${advice}`;
+}
+
+/** Leaves only the proxy variable that applies to the URL. */
+export function withProxyFor(url: string, env: Environment): Environment {
+  const used = (/^http:/i.test(url) ? HTTP_VARIABLES : PROXY_VARIABLES).find((name) => env[name]);
+  return Object.fromEntries(
+    Object.entries(env).filter(([name]) => name === used || !PROXY_VARIABLES.includes(name)),
+  );
 }
 
 function proxyVariable(env: Environment): string | undefined {
-  return PROXY_VARIABLES.find((name) => env[name]);
+  const forHttp = HTTP_VARIABLES.find((name) => env[name]);
+  const forHttps = PROXY_VARIABLES.find((name) => env[name]);
+  return forHttp && forHttp !== forHttps ? `${forHttps} or ${forHttp}` : forHttps;
+}
+
+/** The status with which a proxy refused a tunnel. `fetch` has it only in the text of a cause. */
+function tunnelStatus(error: unknown, depth = 0): number | undefined {
+  const { code, statusCode, message, cause } = asFields(error);
+  const status =
+    code === 'ERR_PROXY_TUNNEL'
+      ? statusCode
+      : /^Proxy response \((\d+)\)/.exec(String(message))?.[1];
+  if (status !== undefined) return Number(status);
+  return cause !== undefined && depth < CAUSES_MAX ? tunnelStatus(cause, depth + 1) : undefined;
 }
 
 function isConnectionFailure(error: unknown, depth = 0): boolean {

@@ -7,6 +7,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { needsProxyRestart } from '../../lib/cli/shared/proxy-restart.ts';
+import { withProxyAdvice, withProxyFor } from '../../lib/core/outgoing-proxy.ts';
 import { runCli } from '../support/cli.ts';
 import { startProxy } from '../support/forward-proxy.ts';
 import { fullTest } from '../support/full-test.ts';
@@ -156,6 +157,21 @@ fullTest('DR12: a command ends although a proxy that refused it keeps the connec
 
   expect(await varve(UPGRADE, env)).toEqual({
     code: 1,
-    err: expect.stringContaining('407 Login required. Check the proxy in HTTP_PROXY'),
+    err: expect.stringContaining('407 Login required. The proxy in HTTP_PROXY needs a valid login'),
   });
+  const { err } = await varve('streams list', { ...env, HTTPS_PROXY: env.HTTP_PROXY });
+  expect(err).toContain('The proxy in HTTP_PROXY needs a valid login');
+  expect(err).not.toMatch(/cancelled|varve serve/);
+});
+
+test.for([
+  ['http://a', 407, 'The proxy in HTTP_PROXY needs a valid login'],
+  ['https://a', 403, 'the proxy answered 403. Check the proxy in HTTPS_PROXY,'],
+  [undefined, 407, 'HTTPS_PROXY or HTTP_PROXY'],
+])('DR12: a tunnel to %s that gets %i is reported as: %s', ([url, status, advice]) => {
+  const env = { ...CHOSEN, HTTP_PROXY: 'http://p', HTTPS_PROXY: 'http://p' };
+  const cause = { code: 'UND_ERR_ABORTED', message: `Proxy response (${status}) !== 200` };
+  const used = url ? withProxyFor(url, env) : env;
+
+  expect(withProxyAdvice('Request was cancelled.', { cause }, used)).toContain(advice);
 });
