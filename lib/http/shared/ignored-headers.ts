@@ -5,12 +5,14 @@ import { SYNONYMS } from './query.ts';
 import type { RouteRequest } from './request.ts';
 
 /** `x-stream-offset` is where an AMQP consumer starts. */
-const OPTION_HEADER = /^(?:varve-|x-stream-(?=offset$))(.{1,64})/;
+const OPTION_HEADER = /^(?:(?:x-)?varve-|x-stream-(?=offset$))(.{1,64})/;
 const REQUEST_HEADER = /^varve-(?:header-.*|idempotency-key|source-id)$/;
 
 /** A relay publishes a page or a push call with its headers. The call's keys are not listed, because they would be lost. */
-const RELAYED_HEADERS: ReadonlySet<string> = new Set([
-  ...EXPOSED_HEADERS.map((name) => name.toLowerCase()),
+const PAGE_HEADERS: ReadonlySet<string> = new Set(
+  EXPOSED_HEADERS.map((name) => name.toLowerCase()),
+);
+const PUSH_HEADERS: ReadonlySet<string> = new Set([
   'varve-attempt',
   'varve-content-encoding',
   'varve-correlation-id',
@@ -24,6 +26,18 @@ const RELAYED_HEADERS: ReadonlySet<string> = new Set([
   'varve-stream',
   'varve-timestamp',
   'varve-user-properties',
+]);
+
+/** Options that only a message's `properties` can set. */
+const PROPERTIES: ReadonlyMap<string, string> = new Map([
+  ['content_encoding', 'content_encoding'],
+  ['correlation_id', 'correlation_id'],
+  ['expiration', 'expiration'],
+  ['message_id', 'message_id'],
+  ['message_ttl', 'expiration'],
+  ['priority', 'priority'],
+  ['reply_to', 'reply_to'],
+  ['ttl', 'expiration'],
 ]);
 
 /** A read can return its warnings in a header, whose size proxies limit. */
@@ -44,12 +58,12 @@ export function checkIgnoredHeaders(
   for (const name of raw.headers.keys()) {
     const match = OPTION_HEADER.exec(name);
     if (match === null || REQUEST_HEADER.test(name)) continue;
-    if (isPublish && RELAYED_HEADERS.has(name)) continue;
+    if (isPublish && isRelayed(name, raw)) continue;
     const [shortName, suffix = ''] = match;
     const option = suffix.replaceAll('-', '_');
     if (Object.hasOwn(query, option)) continue;
-    const header = name.startsWith('varve-') ? capitalized(shortName) : name;
-    const advice = adviceFor(nearestParameter(option, Object.keys(parameters)), isPublish);
+    const header = name.includes('varve-') ? capitalized(shortName) : name;
+    const advice = adviceFor(option, Object.keys(parameters), isPublish);
     warnings.add(
       'header_ignored',
       header,
@@ -57,6 +71,11 @@ export function checkIgnoredHeaders(
     );
     if (++count === REPORTED_MAX) return;
   }
+}
+
+/** A push call that has any of these headers also names its stream. */
+function isRelayed(name: string, { headers }: RouteRequest['raw']): boolean {
+  return PAGE_HEADERS.has(name) || (PUSH_HEADERS.has(name) && headers.get('varve-stream') !== null);
 }
 
 function nearestParameter(option: string, names: readonly string[]): string | undefined {
@@ -68,7 +87,10 @@ function nearestParameter(option: string, names: readonly string[]): string | un
   );
 }
 
-function adviceFor(parameter: string | undefined, isPublish: boolean): string {
+function adviceFor(option: string, names: readonly string[], isPublish: boolean): string {
+  const property = isPublish && PROPERTIES.get(option);
+  if (property) return `set properties.${property} of a message in an envelope`;
+  const parameter = option.startsWith('header_') ? undefined : nearestParameter(option, names);
   if (parameter !== undefined)
     return `use ?${parameter}=${isPublish ? ', or the matching field of an envelope' : ''}`;
   return isPublish

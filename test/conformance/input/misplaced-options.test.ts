@@ -19,6 +19,13 @@ test.for([
   ['Varve-Deliver-At', '?deliver_at='],
   ['Varve-Expected-Offset', '?expected_offset='],
   ['Varve-Idempotence-Key', '?idempotency_key='],
+  ['X-Varve-Delay', '?delay='],
+  ['X-Varve-Idempotency-Key', '?idempotency_key='],
+  ['X-Varve-Header-Key', 'with Varve-Header-'],
+  ['Varve-Reply-To', 'properties.reply_to'],
+  ['Varve-Correlation-Id', 'properties.correlation_id'],
+  ['Varve-Ttl', 'properties.expiration'],
+  ['Varve-Priority', 'properties.priority'],
   ['Varve-Tenant', 'Varve-Header-'],
 ])(
   'IN23: a publish with %s is stored, and its warning names %s',
@@ -27,6 +34,8 @@ test.for([
       stored: 1,
       warnings: [{ code: 'header_ignored', field, message: expect.stringContaining(advice) }],
     });
+    const [stored] = (await api.call('GET /v1/streams/s/messages')).json().messages;
+    expect({ ...stored.headers, ...stored.properties }).toEqual({});
   },
 );
 
