@@ -11,22 +11,28 @@ const UNITS_MS: ReadonlyMap<string | undefined, number> = new Map([
   ['h', 3_600_000],
   ['d', 86_400_000],
   ['w', 604_800_000],
+  ['M', 30 * 86_400_000],
+  ['Y', 365 * 86_400_000],
 ]);
+
+/** Months and years must be words, because `5M` is often meant as minutes. */
+const LONG_UNIT_SYMBOL = /^[^P]*[0-9] ?[MY](?![A-Za-z])/;
 
 const ISO_8601 = /^P((?:[0-9.]+[WD])*)(?:T(.+))?$/;
 
-/** NaN unless the duration consists of units up to weeks, as in `1m30s`, `1.5h`, `7D` or `PT5M`. */
+/** NaN unless the duration has unit names, or symbols up to weeks, as in `1 month`, `1m30s`, `1.5h`, `7D` or `PT5M`. */
 export function millisecondsOf(duration: Duration): number {
   // A negative fraction must not become a valid 0.
   if (typeof duration === 'number' && duration > 0) return Math.ceil(duration);
   if (typeof duration !== 'string') return duration;
+  if (LONG_UNIT_SYMBOL.test(duration)) return Number.NaN;
   const text = withUnitSymbols(duration).replace(ISO_8601, (_, days, time = '') =>
     `${days}${time}`.toLowerCase(),
   );
   let ms = 0;
   const rest = text
     .replace(/[HD]/g, (unit) => unit.toLowerCase())
-    .replace(/([0-9.]+)([a-z]+)/g, (_, count, unit) => {
+    .replace(/([0-9.]+)([a-zMY]+)/g, (_, count, unit) => {
       ms += Number(count) * (UNITS_MS.get(unit) ?? Number.NaN);
       return '';
     });

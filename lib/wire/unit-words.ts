@@ -16,7 +16,7 @@ const UNIT = /(?<=[0-9]) ?([A-Za-z]+)(?:,? (?=[0-9]))?/g;
 
 /** Rewrites `1 hour 30 min` to `1h30m`, and `0` to `0ms`. A duration with only symbols stays as it is. */
 export function withUnitSymbols(text: string): string {
-  if (text === '0') return '0ms';
+  if (/^0+$/.test(text)) return '0ms';
   return text.replace(
     UNIT,
     (_, unit: string) => SYMBOLS.find(([word]) => word.test(unit))?.[1] ?? unit,

@@ -40,11 +40,11 @@ const FINE_DURATION = /\.(?:[0-9]+ms|[0-9]{4})/;
 export function wholeTime<Value>(value: Value): Value | number | string {
   if (typeof value === 'number') return millisecondsOf(value);
   // Digits alone can be a time.
-  if (typeof value !== 'string' || value === '0' || Number.isNaN(millisecondsOf(value)))
+  if (typeof value !== 'string' || /^0+$/.test(value) || Number.isNaN(millisecondsOf(value)))
     return value;
   // A service before 0.9.0 reads no unit words, and would count such a nack as a failure.
   const text = withUnitSymbols(value);
-  return FINE_DURATION.test(text) ? millisecondsOf(text) : text;
+  return FINE_DURATION.test(text) ? millisecondsOf(value) : text;
 }
 
 /** Takes any field of the API. A policy's keys can have hyphens. */

@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { exactNumber } from '../../core/exact-number.ts';
 import { joinFilters } from '../../core/filter/parse-filter.ts';
+import { parseByteSize } from '../../core/log/byte-size.ts';
 import { describeValue } from '../../core/quote.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { isFields } from '../../wire/fields.ts';
@@ -48,13 +49,15 @@ function decode(text: string, name: string): string {
 }
 
 /** Unconvertible text is left for the schema to reject. */
-function readText(text: string, field: z.ZodType): unknown {
+function readText(name: string, text: string, field: z.ZodType): unknown {
   const type = field instanceof z.ZodOptional ? field.unwrap() : field;
   if (type instanceof z.ZodBoolean && /^(?:true|false)$/i.test(text)) return /^t/i.test(text);
   if (!(type instanceof z.ZodNumber)) return text;
   if (text === '') return null;
   const number = exactNumber(text);
-  return Number.isNaN(number) ? text : number;
+  if (!Number.isNaN(number)) return number;
+  const isSize = name === 'max_bytes' && /[a-z]$/i.test(text);
+  return isSize ? (parseByteSize(text) ?? text) : text;
 }
 
 /** Omitting one of these would settle more or check less, so null is an error (SPEC IN13). */
@@ -100,7 +103,7 @@ function isUnset(name: string, value: unknown): boolean {
 export function parseQuery<Query extends z.ZodObject>(url: string, schema: Query): z.output<Query> {
   const values = [...splitQuery(url)].map(([name, text]) => {
     const field = schema.shape[name];
-    return [name, field instanceof z.ZodType ? readText(text, field) : text];
+    return [name, field instanceof z.ZodType ? readText(name, text, field) : text];
   });
   // Plain assignment would drop a parameter named __proto__ instead of rejecting it.
   return validate(Object.fromEntries(values), schema, 'parameter');

@@ -6,6 +6,7 @@ import { writeRejection } from '../../../lib/client/nack.ts';
 import { parseLinger } from '../../../lib/config/store-config.ts';
 import { Arguments, queueFields, streamFields } from '../../../lib/core/amqp/declarations.ts';
 import { parseDuration } from '../../../lib/core/log/duration.ts';
+import { parsePolicy } from '../../../lib/core/policies/policy.ts';
 import { test } from '../../support/api-test.ts';
 
 test.for([
@@ -17,19 +18,30 @@ test.for([
   ['1 week 2 s', 604_802_000],
   ['250 milliseconds', 250],
   ['0', 0],
+  ['1 month', 2_592_000_000],
+  ['1 YEAR, 2 Months 5min', 36_720_300_000],
 ])('IN25: the service and the client read %j as %i ms', ([text, ms]) => {
   expect([parseDuration(text).ms, millisecondsOf(text)]).toEqual([ms, ms]);
 });
 
-test.for(['5', '1 000 days', '1,5 days', '-1 day', '5 mi', 'days', '1 hour 30', '5 min ago'])(
-  'IN25: neither reads %j',
-  (text) => {
-    expect([parseDuration(text).kind, millisecondsOf(text)]).toEqual(['reject', Number.NaN]);
-  },
-);
+test.for([
+  '5',
+  '1 000 days',
+  '1,5 days',
+  '-1 day',
+  '5 mi',
+  'days',
+  '1 hour 30',
+  '1 hour 30M',
+  '5 min ago',
+])('IN25: neither reads %j', (text) => {
+  expect([parseDuration(text).kind, millisecondsOf(text)]).toEqual(['reject', Number.NaN]);
+});
 
 test('IN25: the client sends symbols, so that an older service keeps the delay of a nack', () => {
   expect(writeRejection({ delay: '5 minutes' }).delay).toBe('5m');
+  expect(writeRejection({ delay: '1 month' }).delay).toBe('1M');
+  expect(writeRejection({ delay: '0.0625 months' }).delay).toBe(162_000_000);
 });
 
 test('IN25: --linger takes 0', () => {
@@ -118,4 +130,22 @@ test.for([
   expect(withoutTightening({ streams: [of(earlier)] }, { streams: of(live) }, () => {})).toEqual({
     streams: [of(expected)],
   });
+});
+
+test.for(['0', '00'])('IN25: a policy stores %j with the unit that 0.8.0 needs', (zero) => {
+  const of = (value) => ({ pattern: '', definition: { 'message-ttl': value } });
+
+  expect(parsePolicy('policy', 'p', of(zero))).toMatchObject(of('0ms'));
+});
+
+test('IN26: the parameter max_bytes takes a size', async ({ api }) => {
+  const body = { messages: Array(3).fill({ text: 'a'.repeat(400) }) };
+  await api.call('POST /v1/streams/s/messages?create=true', { body });
+  const read = async (size) =>
+    (await api.call(`GET /v1/streams/s/messages?max_bytes=${size}`)).json();
+
+  expect((await read('1kB')).messages).toHaveLength(2);
+  expect((await read('4+MiB')).messages).toHaveLength(3);
+  expect((await read('5MB')).message).toContain('at most 4194304');
+  expect((await read('1.5')).message).toContain('an integer');
 });
