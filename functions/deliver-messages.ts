@@ -20,6 +20,8 @@ import type { FunctionStore } from './store.ts';
 
 /** Slightly longer than the schedule interval. */
 const RUN_MS = 62_000;
+/** A run can set the wake flags only this early, because it must then last until another scheduled run starts. */
+const FLAGGING_MS = 2_000;
 /** Publishers do not wake a running function, so it polls for new messages (SPEC L11). */
 const POLL_MS = 500;
 
@@ -43,7 +45,7 @@ export async function deliverMessages(
   assistants?: Assistants,
 ): Promise<Summary> {
   const loops = assistants?.free() ? sharedLoops(assistants) : LOCAL_LOOPS;
-  const run = new DeliveryRun(components, loops, signal);
+  const run = new DeliveryRun({ components, store }, loops, signal);
   for (;;) {
     const doneBefore = run.summary.done;
     await run.untilIdle();
@@ -63,24 +65,34 @@ class DeliveryRun {
   readonly #loops: DeliveryLoops;
   readonly #signal: AbortSignal;
   readonly #endMs: number;
+  readonly #wakeFlags: FunctionStore['wakeFlags'];
+  readonly #flaggingEndMs: number;
+  #flagging: Promise<void> | undefined;
+  #isFlagging = false;
   /** The kinds that are in a pass, or have work worth waiting for. */
   readonly #active = new Set<DueWork>();
   readonly #waiting = new Set<DueWork>();
   /** The releases that have not begun a pass since schedules last stored occurrences. */
   #awaitedReleases = new Set<DueWork>();
 
-  constructor(components: Components, loops: DeliveryLoops, signal: AbortSignal) {
+  constructor(
+    { components, store }: DeliveryDependencies,
+    loops: DeliveryLoops,
+    signal: AbortSignal,
+  ) {
     this.#loops = loops;
     this.#components = components;
     this.#signal = signal;
     this.#endMs = components.clock.elapsedMs() + RUN_MS;
+    this.#wakeFlags = store.wakeFlags;
+    this.#flaggingEndMs = components.clock.elapsedMs() + FLAGGING_MS;
   }
 
   isOver(): boolean {
     return this.#signal.aborted || this.#components.clock.elapsedMs() >= this.#endMs;
   }
 
-  /** Every kind keeps polling for as long as one is active. */
+  /** Every kind keeps polling for as long as one is active, or the wake flags are being set. */
   async untilIdle(): Promise<void> {
     const { clock } = this.#components;
     const idle = linkAbort(this.#signal);
@@ -89,7 +101,7 @@ class DeliveryRun {
         this.#active.add(work);
         const waitMs = await this.#pass(work);
         if (!this.#waiting.has(work)) this.#active.delete(work);
-        if (this.#active.size === 0) idle.end();
+        if (this.#active.size === 0 && !this.#isFlagging) idle.end();
         else await clock.wait(waitMs, idle.signal);
       }
     };
@@ -98,6 +110,14 @@ class DeliveryRun {
     idle.end();
     // At the end of a run, the next one may already have found nothing to wait for.
     await Promise.all([...this.#awaitedReleases].map((work) => this.#pass(work)));
+    await this.#flagging;
+  }
+
+  /** Keeps writers from starting further runs, each of which would poll and perform everything (SPEC L32). */
+  async #setFlags(): Promise<void> {
+    this.#isFlagging = true;
+    await this.#wakeFlags.set(this.#flaggingEndMs);
+    this.#isFlagging = false;
   }
 
   /** Returns the time until the next pass. */
@@ -114,6 +134,7 @@ class DeliveryRun {
       if (pass.isBlocked || (await this.#isWorthWaiting(work, pass, untilMs)))
         this.#waiting.add(work);
       if (pass.isBlocked) return AFTER_FAILURE_MS;
+      if (this.#waiting.has(work)) this.#flagging ??= this.#setFlags();
       const leftMs = (pass.nextDueMs ?? Number.POSITIVE_INFINITY) - this.#components.clock.nowMs();
       return Math.min(Math.max(leftMs, 0), POLL_MS);
     } catch (error) {

@@ -9,8 +9,8 @@ import type { FunctionSettings } from './settings.ts';
 
 export interface FunctionStore extends StorePorts {
   readonly kind: 'embedded' | 'aws';
-  /** Records that the deliver function was woken. */
-  readonly wakeFlags: { clear(): Promise<boolean> };
+  /** They tell writers that the deliver function is running, or was woken. */
+  readonly wakeFlags: { set(untilElapsedMs: number): Promise<void>; clear(): Promise<boolean> };
   readonly waker: Waker;
   readonly maintenance: Maintenance;
   readonly invokeAssist?: InvokeAssist | undefined;

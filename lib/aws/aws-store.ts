@@ -34,7 +34,7 @@ export interface AwsStore extends StorePorts {
 export function createAwsStore(options: AwsStoreOptions): AwsStore {
   const context = createAwsContext(options);
   const { streams } = context;
-  const wakeFlags = new WakeFlags(context.table);
+  const wakeFlags = new WakeFlags(context);
   return {
     log: createAwsLog(context),
     catalog: createAwsCatalog(context),

@@ -194,6 +194,65 @@ test('L11: a run reports how late it released a message', async () => {
   expect(run.report).toMatchObject({ done: 1, overdue: { overdue_ms: 7_000 } });
 });
 
+describe('a scheduled run that waits', () => {
+  const flags = () =>
+    store.table.items().filter(({ k, w }) => k.S.startsWith('M') && w?.N === '1').length;
+
+  async function startWaiting() {
+    await delay('soon', 70_000);
+    await store.clock.advance(60_000);
+    const started = deliver();
+    await settle();
+    return started;
+  }
+
+  test('L32: is joined by no other run, and leaves no flag', async () => {
+    const { ended } = await startWaiting();
+    await delay('sooner', 1_000);
+    expect({ woken, flags: flags() }).toEqual({ woken: 0, flags: 4 });
+    await pass(10_000);
+    await ended;
+    expect(await bodies()).toEqual(['sooner', 'soon']);
+    expect(flags()).toBe(0);
+  });
+
+  test.each(['before', 'after'] as const)(
+    'L32: outlasts a failure %s it sets a flag',
+    async (moment) => {
+      interleaved(RAISES, moment, () => Promise.reject(new Error('throttled')));
+      const { ended, run } = await startWaiting();
+      await pass(10_000);
+      await ended;
+      expect(run.report).toEqual({ done: 1, failed: 0, overdue: ON_TIME });
+      expect({ meanwhile, flags: flags() }).toEqual({ meanwhile: undefined, flags: 0 });
+    },
+  );
+
+  test('L32: takes back a flag whose write was slow', async () => {
+    interleaved(RAISES, 'before', () => store.clock.wait(3_000, new AbortController().signal));
+    await startWaiting();
+    await pass(4_000);
+    expect(flags()).toBe(3);
+  });
+
+  test('L32: sets no flag after a long first pass', async () => {
+    await delay('soon', 70_000);
+    await store.clock.advance(60_000);
+    const release = async (options) => {
+      await store.clock.wait(3_000, options.signal);
+      return await store.timers.release(options);
+    };
+    deliver({ timers: { ...store.timers, release } });
+    await pass(5_000);
+    expect(updates).not.toContain(RAISES);
+  });
+});
+
+test('L32: an idle run writes nothing', async () => {
+  await deliver().ended;
+  expect(updates).toEqual([]);
+});
+
 describe('accepting a delayed message', () => {
   test('wakes the function for a message due within a minute, once until it has run', async () => {
     await delay('a', 10_000);

@@ -50,6 +50,7 @@ import {
   spill,
   sweep,
 } from './maintain.ts';
+import { OVERLAP_SCENARIO } from './overlap-scenario.ts';
 import { PARTITION_CHANGE_SCENARIO } from './partition-change-scenario.ts';
 import { PARTITION_SCENARIOS } from './partition-scenarios.ts';
 import { RACE_SCENARIOS } from './race-scenarios.ts';
@@ -226,6 +227,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...DELAY_SCENARIOS,
   ...BULK_SCENARIOS,
   WAKE_SCENARIO,
+  OVERLAP_SCENARIO,
   SCHEDULE_SCENARIO,
   FAN_OUT_SCENARIO,
   POSTPONING_SCENARIO,

@@ -85,7 +85,7 @@ class WakeStage {
   }
 }
 
-function delay({ components }: Instance, count: number, dueMs: number) {
+export function delay({ components }: Instance, { stream = 's', count, dueMs }) {
   const bodies = Array<string>(count).fill('m');
   const delayed = bodies.map((_, index) => ({
     index,
@@ -93,14 +93,14 @@ function delay({ components }: Instance, count: number, dueMs: number) {
     delay: { kind: 'at', ms: dueMs } as const,
   }));
   const batch = batchOf(...bodies);
-  return publishMessages(components, { stream: 's', create: true, batch, delayed });
+  return publishMessages(components, { stream, create: true, batch, delayed });
 }
 
 async function begin(world: World, options: ClusterOptions): Promise<WakeStage> {
   const stage = new WakeStage(world, options);
   const kind = stage.chance.below(3);
   stage.start(async (instance) => {
-    await delay(instance, kind === 0 ? 100 : 1, stage.cluster.nowMs() + 1_000);
+    await delay(instance, { count: kind === 0 ? 100 : 1, dueMs: stage.cluster.nowMs() + 1_000 });
     await stage.pause(1_000);
   });
   await runOut(stage);
@@ -124,7 +124,7 @@ async function publishSoon(stage: WakeStage): Promise<void> {
   // A concurrent publisher may hold the flag and then fail to invoke.
   const isAlone = stage.inFlight++ === 0;
   const heard = await cluster.call((instance) =>
-    delay(instance, 1, cluster.nowMs() + stage.chance.below(300)),
+    delay(instance, { count: 1, dueMs: cluster.nowMs() + stage.chance.below(300) }),
   );
   stage.inFlight--;
   demand(heard.kind === 'answer', 'PUBLISH_FAILED', () => `${heard.error}`);
