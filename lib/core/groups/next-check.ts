@@ -59,5 +59,10 @@ const RETRY_MS_MAX = 30_000;
 export function retryTime(sinceMs: number, nowMs: number): number {
   const lateMs = nowMs - sinceMs;
   const earlyMs = [1_000, 2_000, 4_000, 8_000, 16_000].find((ms) => ms > lateMs);
-  return sinceMs + (earlyMs ?? (Math.floor(lateMs / RETRY_MS_MAX) + 1) * RETRY_MS_MAX);
+  return earlyMs ? sinceMs + earlyMs : nextRepeatMs(sinceMs, RETRY_MS_MAX, nowMs);
+}
+
+/** The first time after now that is a whole number of intervals from `sinceMs`. */
+export function nextRepeatMs(sinceMs: number, everyMs: number, nowMs: number): number {
+  return sinceMs + (Math.floor((nowMs - sinceMs) / everyMs) + 1) * everyMs;
 }

@@ -41,6 +41,29 @@ test('S27: one check serves all due items of a queue', async () => {
   expect(await groups.dueLeases(api.clock.nowMs() + 1, 100)).toEqual([]);
 });
 
+test.each(['during', 'after'])(
+  'S28: a check that a second run performs %s the first leaves one successor',
+  async (moment) => {
+    const { api, q, groups } = await setUp();
+    await q.receive({ max: 1, lease: '1h' });
+    const [{ dueMs }] = await groups.dueLeases(2 ** 47, 1);
+    await api.clock.advance(dueMs + 100 - api.clock.nowMs());
+    const secondRun = async () => {
+      await api.clock.advance(7);
+      await checkQueue(api.components, 'q');
+    };
+    if (moment === 'during')
+      vi.spyOn(groups, 'change').mockImplementationOnce(async (...args) => {
+        await secondRun();
+        return await groups.change(...args);
+      });
+    await withBackOff(api, api.expire());
+    if (moment === 'after') await secondRun();
+
+    expect(await groups.dueLeases(2 ** 47, 100)).toMatchObject([{ dueMs: dueMs + 30_000 }]);
+  },
+);
+
 /** Such as the conflicts of a write leave. All are earlier than the queue's own item. */
 async function addSpareItems({ components: { groups }, clock }: LocalApi, count: number) {
   const [own] = await groups.dueLeases(2 ** 47, 1);
