@@ -18,7 +18,7 @@ import { ok } from '../../support/queues/queue-steps.ts';
 const { signal } = new AbortController();
 
 /** Every invocation and every API instance has its own caches. */
-async function stage(fields: object, { callMs = 0, claimingMs = 540_000 } = {}) {
+async function stage(fields: object, { callMs = 0, claimingMs = 540_000, retryMs = 0 } = {}) {
   const api = createApi({ store: 'aws' });
   const { clock } = api;
   const { telemetry } = api.http;
@@ -36,7 +36,8 @@ async function stage(fields: object, { callMs = 0, claimingMs = 540_000 } = {}) 
       seen.openMax = Math.max(seen.openMax, ++seen.open);
       await clock.wait(callMs, signal);
       seen.open--;
-      return DONE;
+      const failsOnce = retryMs > 0 && calls.length === 1;
+      return failsOnce ? { ...DONE, failures: [{ offset: 0, reason: 'failed' }] } : DONE;
     },
   };
   const invokeRunner = async (event) => {
@@ -63,12 +64,26 @@ async function stage(fields: object, { callMs = 0, claimingMs = 540_000 } = {}) 
   const publish = (count: number) =>
     ok(api, `POST ${STREAM}/messages?create=true`, { messages: Array(count).fill({ text: 'm' }) });
   await ok(api, `PUT ${STREAM}`);
-  await ok(api, `PUT ${GROUP}`);
+  await ok(api, `PUT ${GROUP}`, retryMs ? { backoff: { base: retryMs } } : undefined);
   await ok(api, `PUT ${GROUP}/push`, { ...HOOK, batch_size: 1, ...fields });
   await pass(500);
   Object.assign(seen, { requests: 0, invokes: 0 });
   return { api, seen, calls, pass, publish, instance };
 }
+
+test.each([
+  { retryMs: 10_000, fields: {}, attempts: 2 },
+  { retryMs: 12_000, fields: {}, attempts: 1 },
+  { retryMs: 5_000, fields: { rate: { calls: 10, per: '1s' } }, attempts: 1 },
+])(
+  'PU26: without deliver, a backoff of $retryMs ms and $fields give $attempts attempts',
+  async ({ retryMs, fields, attempts }) => {
+    const { calls, pass, publish } = await stage(fields, { retryMs });
+    await publish(1);
+    await pass(retryMs + 1_000);
+    expect(calls).toHaveLength(attempts);
+  },
+);
 
 test('PU14: concurrency holds across successors, which go on as soon as a call ends', async () => {
   const { seen, calls, pass, publish } = await stage(
