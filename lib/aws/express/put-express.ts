@@ -8,7 +8,7 @@ import { putDue } from '../maintenance/due-work.ts';
 import { bytesValue, numberValue, textValue } from '../shared/attribute.ts';
 import { expressCursorKey, expressKey } from '../shared/table-key.ts';
 import type { Tail } from '../streams/tail-item.ts';
-import { flushDueMs } from './bundle.ts';
+import { type FlushPace, flushDueMs, quietFlushDueMs } from './bundle.ts';
 
 /** Four write units with the key. Writing and deleting a larger item costs more than an S3 PUT. */
 export const EXPRESS_BYTES_MAX = 4_000;
@@ -20,16 +20,24 @@ export function fitsExpress(parts: readonly ObjectPart[], object: Uint8Array): b
   return object.length <= EXPRESS_BYTES_MAX && recordBytes <= RECORD_BYTES_MAX;
 }
 
+interface ExpressChunk {
+  readonly ulid: Ulid;
+  readonly bytes: Uint8Array;
+  readonly pace: FlushPace;
+}
+
 export async function putExpress(
   context: AwsContext,
   tail: Tail,
-  { ulid, bytes }: { readonly ulid: Ulid; readonly bytes: Uint8Array },
+  { ulid, bytes, pace }: ExpressChunk,
 ): Promise<void> {
   const { table, scheduledFlushes } = context;
   const { streamId } = tail;
   const { k, s } = expressKey(streamId, ulid);
-  const dueMs = flushDueMs(ulid);
   const scheduledMs = scheduledFlushes.get(streamId);
+  const soonMs = flushDueMs(ulid);
+  const dueMs =
+    pace === 'busy' || scheduledMs === soonMs ? soonMs : quietFlushDueMs(streamId, ulid);
   try {
     if (scheduledMs === undefined) await createCursor(context, tail);
     await Promise.all([

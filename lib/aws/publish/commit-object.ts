@@ -8,7 +8,7 @@ import { compareBytes, isSameUlid, type Ulid } from '../../format/ulid.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { putDelayedObject } from '../delayed/delayed-bodies.ts';
-import { prefersExpress } from '../express/auto-express.ts';
+import { autoExpressPace } from '../express/auto-express.ts';
 import { fitsExpress, putExpress } from '../express/put-express.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import type { CommitPlan } from './commit-plan.ts';
@@ -50,8 +50,9 @@ async function putChunks(
   const isChosen = settings.storage_class === 'express';
   const fits = fitsExpress(parts, bytes);
   try {
-    if (fits && (isChosen || (await prefersExpress(context, stream, bytes.length)))) {
-      await putExpress(context, tail, { ulid, bytes });
+    const pace = fits && (isChosen ? 'busy' : await autoExpressPace(context, stream, bytes.length));
+    if (pace) {
+      await putExpress(context, tail, { ulid, bytes, pace });
       context.metrics.expressWrites.add(1);
       return true;
     }

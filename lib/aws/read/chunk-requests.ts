@@ -1,5 +1,6 @@
 /** Groups the refs of a read into as few requests as possible (PROTOCOL R8). */
-import { flushDueMs } from '../express/bundle.ts';
+import type { StreamId } from '../../core/log/ids.ts';
+import { likelyFlushMs } from '../express/bundle.ts';
 import type { Bundle, PlacedRef } from '../streams/placed-refs.ts';
 import type { WindowEntry } from './read-window.ts';
 
@@ -16,10 +17,14 @@ export interface ChunkRequest extends WindowEntry {
 }
 
 /** The bundle that most likely has the ref's chunks by now. */
-export function expectedBundle(ref: PlacedRef, nowMs: number): Bundle | undefined {
+export function expectedBundle(
+  streamId: StreamId,
+  ref: PlacedRef,
+  nowMs: number,
+): Bundle | undefined {
   const { bundle, derivedBundle, ulid } = ref;
   if (derivedBundle) return nowMs > derivedBundle.readyMs ? derivedBundle : undefined;
-  return bundle && nowMs > flushDueMs(ulid) ? bundle : undefined;
+  return bundle && nowMs > likelyFlushMs(streamId, bundle, ulid) ? bundle : undefined;
 }
 
 /** `bundleOf` names the bundle to request for a ref, unless the ref before it already has. */

@@ -1,4 +1,4 @@
-/** The `auto_express` setting: what uses express storage while it is busy (SPEC T19). */
+/** The `auto_express` setting: what uses express storage while it is in use (SPEC T19). */
 import { quote } from '../quote.ts';
 
 /** `true` covers queues, and `all` also streams. */

@@ -1,17 +1,22 @@
 /** When a standard queue or stream uses the table. Unless a test says otherwise, a new instance serves each publish. */
 import { randomBytes } from 'node:crypto';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { createAwsContext } from '../../../lib/aws/create-context.ts';
 import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
+import { isUnavailable, unpackRelease } from '../../upgrade/released-build.ts';
 
+const RELEASE = 'acadaae8';
 const streamId = idOf(1);
 const { signal } = new AbortController();
 let store = null;
@@ -43,13 +48,86 @@ function commitBy({ log }) {
   ]);
 }
 
-test('T19: a queue uses the table from its 49th publish in a minute, until it is quiet', async () => {
+test('T19: a queue uses the table from its 49th message, until it pauses for ten minutes', async () => {
   expect([await publish(48), await publish(40)]).toEqual([0, 40]);
-  expect(await publish(1, { gapMs: 20_000 })).toBe(0);
+  await maintainAfter(601_000);
+  expect([await publish(3), await publish(1)]).toEqual([0, 1]);
 });
 
+async function maintainAfter(ms: number) {
+  await store.clock.advance(ms);
+  await store.maintenance.run(signal);
+}
+
+/** The next flush of a quiet queue is then more than nine minutes away. */
+async function startQuietWindow() {
+  await publish(48);
+  expect(await publish(1, { gapMs: 30_000 })).toBe(1);
+  for (let waited = 0; waited < 21 && items() > 0; waited++) await maintainAfter(30_000);
+  expect(items()).toBe(0);
+  await publish(3, { autoExpress: false });
+}
+
+test('T19: one flush takes ten minutes of a quiet queue', async () => {
+  await startQuietWindow();
+  for (let minute = 0; minute < 8; minute++) {
+    await publish(1);
+    await maintainAfter(60_000);
+  }
+  expect(items()).toBe(8);
+  await maintainAfter(120_000);
+  expect(items()).toBe(0);
+});
+
+test('T19: a quiet queue that becomes busy is flushed within its minute', async () => {
+  await startQuietWindow();
+  expect(await publish(17)).toBe(17);
+  await maintainAfter(91_000);
+  expect(items()).toBe(0);
+});
+
+test("T19: a read asks S3 for a quiet queue's bundle only once it is due", async () => {
+  await startQuietWindow();
+  await publish(50, { gapMs: 6_000 });
+  const countGets = async () => {
+    const before = store.objects.calls.get;
+    await store.another().log.readChunks({ streamId, from: 52, end: 90, bytesMax: 1 << 20 });
+    return store.objects.calls.get - before;
+  };
+  expect(await countGets()).toBe(0);
+  await maintainAfter(300_000);
+  expect(await countGets()).toBe(2);
+});
+
+test.skipIf(isUnavailable(RELEASE))(
+  'T19 U1: 0.8.0 reads and flushes a quiet queue',
+  async () => {
+    using source = unpackRelease(RELEASE);
+    const { createAwsStore } = createRequire(import.meta.url)(
+      join(source.path, 'lib/aws/aws-store.ts'),
+    );
+    const { table, objects, clock } = store;
+    const parts = { table, objects, clock, random: createSystemRandom(), telemetry: console };
+    const older = () => createAwsStore({ ...parts, meter: createPrometheusMeter() });
+    await startQuietWindow();
+    expect(await publish(40, { gapMs: 6_000 })).toBe(40);
+    const range = { streamId, from: 52, end: 92, bytesMax: 1 << 20 };
+    const read = async ({ log }) =>
+      (await log.readChunks(range)).map(({ records }) => Buffer.from(records));
+    const written = await read(store.another());
+
+    expect(written).toHaveLength(40);
+    expect(await read(older())).toEqual(written);
+    await clock.advance(400_000);
+    await older().maintenance.run(signal);
+    expect(items()).toBe(0);
+    expect([await read(older()), await read(store.another())]).toEqual([written, written]);
+  },
+  120_000,
+);
+
 test.each([
-  ['rare publishes', { gapMs: 1_500 }],
+  ['rare publishes', { gapMs: 201_000 }],
   ['large publishes', { sizes: [3_100] }],
   ['small publishes between large ones', { sizes: [256, 256, 5_000] }],
   ['auto_express off', { autoExpress: false }],
@@ -69,9 +147,9 @@ test('T19: an instance uses the table although others have published much since 
 });
 
 test('T19: a commit counts once if it is both in the index and in a cached tail', async () => {
-  await publish(24);
-  await store.clock.advance(61_000);
-  await publish(39);
+  await publish(62, { autoExpress: false });
+  await store.clock.advance(601_000);
+  await publish(1);
   const instance = store.another();
   await instance.log.tail('q');
   // Spills the 15 cached refs.
@@ -82,16 +160,18 @@ test('T19: a commit counts once if it is both in the index and in a cached tail'
 });
 
 test.for([
-  [9_000, 2],
+  [9_000, 0],
   [11_000, 1],
-])('T19: an instance keeps its decision for 10 s: after %i ms', async ([pauseMs, stored]) => {
+])('T19: an instance keeps its decision for 10 s: after %i ms', async ([pauseMs, lookups]) => {
   await publish(48);
-  const instance = store.another();
+  const query = vi.fn((request) => store.table.query(request));
+  const instance = store.another({ table: (inner) => ({ ...inner, query }) });
   await commitBy(instance);
   await store.clock.advance(pauseMs);
+  query.mockClear();
 
   await commitBy(instance);
-  expect(items()).toBe(stored);
+  expect(query.mock.calls.filter(([{ k }]) => k.startsWith('D'))).toHaveLength(lookups);
 });
 
 test('T19: a busy stream stays on S3 by default', async () => {
@@ -102,12 +182,12 @@ test('T19: a busy stream stays on S3 by default', async () => {
 test.each([
   ['stream', {}],
   ['queue', { queue: { declared: {} } }],
-])('T19: with auto_express: all, a %s uses the table while it is busy', async (_, settings) => {
+])('T19: with auto_express: all, a %s uses the table while it is in use', async (_, settings) => {
   await open(settings);
   const all = { autoExpress: 'all' };
   expect([await publish(48, all), await publish(10, all)]).toEqual([0, 10]);
   expect(await publish(1, { ...all, sizes: [3_100] })).toBe(0);
-  expect(await publish(1, { ...all, gapMs: 20_000 })).toBe(0);
+  expect(await publish(1, { ...all, gapMs: 601_000 })).toBe(0);
 });
 
 test('T19: an instance without auto_express: all flushes a busy stream', async () => {
