@@ -16,14 +16,17 @@ function dollars(text: string): number {
   return Number(text.replaceAll(',', ''));
 }
 
-test('the README has the price of single messages, to the dollar', () => {
-  const { perMillion } = priceOf(
-    '--batch 1 --readers 0 --size 1024 --messages-per-second 100 --retention 7D',
-  );
+test('the README and the cost page have the bills of the small application', () => {
+  const [, command, table] = /npx varve cost (--.+?)\n```\n\n(.+?)\n\n/s.exec(PAGE);
+  const flags = command.replace(/\\\s+/, '');
+  const bill = `$${Math.round(priceOf(flags).monthly)} a month`;
+  const rows = [...table.matchAll(/`(--.+?)` \| \$(\S+) \|/g)];
 
-  expect(readFileSync('README.md', 'utf8')).toContain(
-    `a million single messages cost about $${Math.round(perMillion)} `,
-  );
+  expect(readFileSync('README.md', 'utf8')).toContain(bill);
+  expect(PAGE).toContain(bill);
+  expect(rows).not.toEqual([]);
+  for (const [, added, price] of rows)
+    expect(dollars(price), added).toBe(Math.round(priceOf(`${flags} ${added}`).monthly));
 });
 
 test('each opening price of the cost page is that of the command beside it', () => {

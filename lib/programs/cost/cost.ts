@@ -13,12 +13,12 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
   --batch N                 messages of one publish (${FLAG_DEFAULTS.batch})
   --streams N               (${FLAG_DEFAULTS.streams})
   --readers N               each reads every stream (${FLAG_DEFAULTS.readers})
-  --read-every DURATION     how often a reader polls (${FLAG_DEFAULTS['read-every']})
+  --read-every DURATION     how often a reader polls (${FLAG_DEFAULTS['read-every']}; on a queue, as work() does)
   --retention DURATION      how long messages are kept (${FLAG_DEFAULTS.retention})
   --publishers N            named ones, on each stream (${FLAG_DEFAULTS.publishers})
   --memory MB               of the function that serves the API (${FLAG_DEFAULTS.memory})
   --undelete-days N         how long S3 keeps deleted objects (${FLAG_DEFAULTS['undelete-days']})
-  --deliver-hours N         hours a day with a delayed message or expiry due within a minute (${FLAG_DEFAULTS['deliver-hours']})
+  --deliver-hours N         hours a day with a delay, schedule or TTL due within a minute (${FLAG_DEFAULTS['deliver-hours']})
   --delayed                 every message is delayed; those of one publish are due together (off)
   --cancelled PERCENT       of the delayed messages are cancelled one by one, such as 33% (0%)
   --idempotency-keys        every message has an idempotency key (off)
@@ -29,9 +29,10 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
   --push                    readers are push targets; their own functions are not included (off)
   --push-batch N            batch_size of a target (${FLAG_DEFAULTS['push-batch']})
   --handler DURATION        how long a target takes for a call (${FLAG_DEFAULTS.handler})
+  --retries PERCENT[@WAIT]  of the attempts fail, and the backoff's base, such as 3%@30s (0%@5s)
   --ordering VALUE          of the targets' groups: none, key as for a projection, or stream (none)
   --express                 storage_class express, for publishes of up to about 4 KB (off)
-  --auto-express VALUE      express storage while busy: true for queues, all for streams too, or false (true)
+  --auto-express VALUE      express storage while in use: true for queues, all for streams too, or false (true)
   --no-auto-express         the same as --auto-express false
   --push-memory MB          of the push function (${STAGE.pushMemoryMb})
   --provisioned             the table has provisioned capacity, 70% used (off)
@@ -41,6 +42,7 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
 
 Examples:
   varve cost --messages-per-second 100 --size 1KiB --batch 10
+  varve cost --messages-per-second 2 --batch 1 --streams 30 --queue --push --readers 1 --retries 1%
 `;
 
 function main(): void {
@@ -68,6 +70,7 @@ function main(): void {
       push: { type: 'boolean' },
       'push-batch': flag,
       handler: flag,
+      retries: flag,
       ordering: flag,
       express: { type: 'boolean' },
       'auto-express': flag,

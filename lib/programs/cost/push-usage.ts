@@ -2,6 +2,7 @@
 import { INVOCATIONS_DEFAULT, splitInvocations } from '../../core/push/invocations.ts';
 import { CPU_MS, elapsedMs } from './function-cpu.ts';
 import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';
+import { retryUsage } from './retry-usage.ts';
 import { INVOKE_LATENCY, meanMs, STORE_LATENCY } from './store-latency.ts';
 import { copiesOf, publishRate, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
 import type { Workload } from './workload.ts';
@@ -13,6 +14,8 @@ export interface PushUsage {
   readonly runnerSeconds: number;
   /** What publishes spend on waking a runner. */
   readonly apiSeconds: number;
+  /** The share of the time in which a stream has no runner. */
+  readonly asleep: number;
 }
 
 /** As in infra/stages.yml. */
@@ -34,7 +37,7 @@ export function pushUsage(workload: Workload): PushUsage {
   const { push, streams, batch } = workload;
   const targets = copiesOf(workload);
   if (push === undefined || targets === 0) {
-    return { units: sumUnits([]), runs: 0, runnerSeconds: 0, apiSeconds: 0 };
+    return { units: sumUnits([]), runs: 0, runnerSeconds: 0, apiSeconds: 0, asleep: 1 };
   }
   const { messages, publishes } = volumeOf(workload);
   const writeMs = meanMs(STORE_LATENCY.dynamodbWrite);
@@ -58,8 +61,11 @@ export function pushUsage(workload: Workload): PushUsage {
     (meanMs(STORE_LATENCY.s3Get) + requestMs(workload)) / 1_000 +
     Math.ceil(callsPerPublish / PUSH_CONCURRENCY) * callSeconds;
   const isSaturated = calls >= callsMax;
-  const asleep = isSaturated ? 0 : Math.exp(-publishesPerSecond * (busySeconds + QUIET_SECONDS));
-  const wakeUps = publishes * asleep;
+  const retry = retryUsage(workload);
+  const demandedSeconds =
+    (publishes + retry.retries) * (busySeconds + QUIET_SECONDS) + retry.runnerSeconds;
+  const asleep = isSaturated ? 0 : Math.exp(-demandedSeconds / (streams * SECONDS_PER_MONTH));
+  const wakeUps = (publishes + retry.wakeUps) * asleep;
   const runnerSeconds = streams * SECONDS_PER_MONTH * (1 - asleep);
   const runs = wakeUps + runnerSeconds / CLAIMING_SECONDS;
   const { pushWakeUp, pushRun, pushCall, pushTenSeconds } = OPERATION_UNITS;
@@ -76,13 +82,14 @@ export function pushUsage(workload: Workload): PushUsage {
     [OPERATION_UNITS.tailRead, runnerSeconds * busyShare * (busy - idle)],
     // A run includes one call and the polls of its quiet time.
     [{ ...pushRun, gets: 0 }, runs],
-    [pushCall, calls * targets - runs],
+    [pushCall, calls * targets + retry.retries - runs],
     [pushTenSeconds, (runnerSeconds - runs * QUIET_SECONDS) / 10],
   ]);
   const wakeUpMs =
     2 * writeMs + INVOKE_LATENCY.callMs + elapsedMs(3 * CPU_MS.storeCall, workload.memoryMb);
   return {
     units,
+    asleep,
     runs: runs * (1 - shared * (1 - vacant)),
     runnerSeconds: runnerSeconds * (1 - shared) + slotSeconds,
     apiSeconds: (wakeUps * wakeUpMs) / 1_000,

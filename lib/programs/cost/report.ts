@@ -8,6 +8,7 @@ import { batchingSaving, bestSetting, SAVING_MIN, type Saving } from './savings.
 import { shortcomings } from './shortcomings.ts';
 import { varveBill } from './varve-bill.ts';
 import { volumeOf } from './volume.ts';
+import { WORKER_CONCURRENCY } from './worker-polls.ts';
 import type { Workload } from './workload.ts';
 
 const WIDTH = 96;
@@ -83,10 +84,13 @@ function peerSection(title: string, bills: readonly Bill[], workload: Workload):
 function heading(workload: Workload): string {
   const { messagesPerSecond, messageBytes, batch, streams, readers, publishers } = workload;
   const every = formatDuration(workload.readEveryMs);
-  const { push, longPoll, idempotencyWindowMs, cacheSize } = workload;
+  const { push, longPoll, idempotencyWindowMs, cacheSize, retries } = workload;
+  const polling = workload.workLoops
+    ? `run work() with a concurrency of ${WORKER_CONCURRENCY}`
+    : `${longPoll ? 'long-poll' : 'poll'} every ${every}`;
   const reading = push
     ? `take ${formatDuration(push.handlerMs)} for a push of up to ${push.batchSize}`
-    : `${longPoll ? 'long-poll' : 'poll'} every ${every}`;
+    : polling;
   const kept = formatDuration(workload.retentionMs);
   return wrapped(
     `A month of ${messagesPerSecond} messages/s of ${messageBytes} bytes, ${batch} per publish: ` +
@@ -100,6 +104,9 @@ function heading(workload: Workload): string {
         : '') +
       (workload.cancelledShare
         ? `${(100 * workload.cancelledShare).toLocaleString('en')}% are cancelled. `
+        : '') +
+      (retries
+        ? `${(100 * retries.share).toLocaleString('en')}% of the attempts fail, with a first wait of ${formatDuration(retries.waitMs)}. `
         : '') +
       (cacheSize ? `Deduplication in a cache of ${cacheSize}. ` : '') +
       `Functions of ${workload.memoryMb} MB. Deleted objects stay ${workload.undeleteDays} days.`,

@@ -17,9 +17,17 @@ export function shortcomings(workload: Workload, own: Bill): readonly string[] {
     ...internetReaders(workload, own),
     ...(workload.delayed ? [] : [...singleMessages(workload), ...publishLatency(workload)]),
     workload.push
-      ? 'The push runner is billed while a target works, unlike an SQS event source mapping. The targets themselves and their retries are not in the bill.'
+      ? 'The push runner is billed while a target works, unlike an SQS event source mapping. The targets themselves are not in the bill.'
       : 'Polling adds up to one interval of latency. Long polls and event streams avoid that, but a function is billed while it waits (--long-poll).',
+    ...timedWork(workload),
     `Not in the bill: ${unpriced}, pages of history (at most two GETs each once packed), transfer out of the region, logs, and any item without a listed price.`,
+  ];
+}
+
+function timedWork({ queue, push, retries }: Workload): readonly string[] {
+  if (!queue && !push) return [];
+  return [
+    `The bill leaves out ${retries ? '' : 'retries (--retries), '}dead letters, schedules and TTLs. The last two also keep the deliver function running, which --deliver-hours prices.`,
   ];
 }
 

@@ -1,4 +1,5 @@
 /** The monthly quantities of a workload, shared by all bills. */
+import { workerPolls } from './worker-polls.ts';
 import type { Workload } from './workload.ts';
 
 /** The length of a billing month. */
@@ -35,6 +36,18 @@ export function volumeOf(workload: Workload): Volume {
     gibStored: (gibIn * workload.retentionMs) / MS_PER_MONTH,
     polls,
     finds: workload.queue ? publishes * copies : Math.min(polls, publishes * readers),
+    ...(workload.workLoops && readers > 0 && workLoopVolume(workload, publishes)),
+  };
+}
+
+function workLoopVolume(workload: Workload, publishes: number): Pick<Volume, 'polls' | 'finds'> {
+  const { streams, readers, batch, provisioned } = workload;
+  const { emptyPerSecond, receivesPerSecond } = workerPolls(publishRate(workload) / readers, batch);
+  const workerSeconds = streams * readers * SECONDS_PER_MONTH;
+  return {
+    polls: emptyPerSecond * workerSeconds,
+    // A table that is too small refuses requests, so it is sized for a receive for each publish.
+    finds: provisioned ? publishes : receivesPerSecond * workerSeconds,
   };
 }
 

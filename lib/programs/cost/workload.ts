@@ -1,5 +1,5 @@
 /** The workload to price: publish rate, readers and retention. */
-import { ORDERINGS, type Ordering } from '../../core/groups/group.ts';
+import { BACK_OFF_DEFAULT, ORDERINGS, type Ordering } from '../../core/groups/group.ts';
 import { type AutoExpress, parseAutoExpress } from '../../core/log/auto-express-setting.ts';
 import { parseByteSize } from '../../core/log/byte-size.ts';
 import {
@@ -37,8 +37,12 @@ export interface Workload {
   /** Hours a day during which a delayed message or an expiry is due within a minute. */
   readonly deliverHours: number;
   readonly dashboard: boolean;
-  /** The streams are plain queues, whose readers share the messages and receive one publish at a time. */
+  /** The streams are plain queues, whose readers share the messages. */
   readonly queue?: true;
+  /** A queue's readers poll as `work()` does. Otherwise they poll evenly, and receive one publish at a time. */
+  readonly workLoops?: true;
+  /** The share of the attempts that fail, and the wait after a message's first failure. */
+  readonly retries?: { readonly share: number; readonly waitMs: number };
   /** Every message has an idempotency key, with this window. */
   readonly idempotencyWindowMs?: number;
   /** Every message has a deduplication value, in a cache of this size. */
@@ -89,6 +93,7 @@ export type Flags = { readonly [Name in FlagName]?: string | undefined } & {
   readonly queue?: boolean | undefined;
   readonly delayed?: boolean | undefined;
   readonly cancelled?: string | undefined;
+  readonly retries?: string | undefined;
   readonly express?: boolean | undefined;
   readonly 'auto-express'?: string | undefined;
   readonly 'no-auto-express'?: boolean | undefined;
@@ -106,6 +111,7 @@ export const PUSH_BATCH_MAX = 1_000;
 const MEMORY_MB = { min: 128, max: 10_240 };
 /** A reader that needs lower latency would use an event stream. */
 const READ_EVERY_MS_MIN = 10;
+const PERCENTAGE = /^[0-9]{1,2}(\.[0-9]{1,6})?%$/;
 
 export function parseWorkload(flags: Flags): ParsedWorkload {
   try {
@@ -135,6 +141,8 @@ function readFlags(flags: Flags): Workload {
     deliverHours: hoursOfDay('deliver-hours', text('deliver-hours')),
     dashboard: flags.dashboard ?? false,
     ...(flags.queue && { queue: true }),
+    ...(hasWorkLoops(flags) && { workLoops: true }),
+    ...readRetries(flags),
     ...readDeduplication(flags),
     ...(flags.delayed && { delayed: true }),
     ...readCancelled(flags, whole('batch', 1, MESSAGES_PER_REQUEST_MAX)),
@@ -152,11 +160,28 @@ function readFlags(flags: Flags): Workload {
   };
 }
 
+function hasWorkLoops(flags: Flags): boolean {
+  const readsOtherwise = flags.push || flags['long-poll'] || flags['read-every'] !== undefined;
+  return flags.queue === true && !readsOtherwise;
+}
+
+function readRetries({ retries: text, push, queue }: Flags): Pick<Workload, 'retries'> {
+  if (text === undefined) return {};
+  if (!push && !queue) throw new FlagError('--retries needs --push or --queue');
+  const [percentage = '', wait, ...rest] = text.split('@');
+  if (!PERCENTAGE.test(percentage) || rest.length > 0)
+    throw new FlagError(
+      `--retries must be a percentage below 100 with an optional first wait, such as 1% or 3%@30s, not ${show(text)}`,
+    );
+  const waitMs = wait === undefined ? BACK_OFF_DEFAULT.baseMs : duration('retries', wait, 0);
+  return { retries: { share: Number.parseFloat(percentage) / 100, waitMs } };
+}
+
 function readCancelled(flags: Flags, batch: number): Pick<Workload, 'cancelledShare'> {
   const { cancelled: text, delayed } = flags;
   if (text === undefined) return {};
   if (!delayed) throw new FlagError('--cancelled needs --delayed');
-  if (!/^[0-9]{1,2}(\.[0-9]{1,6})?%$/.test(text))
+  if (!PERCENTAGE.test(text))
     throw new FlagError(
       `--cancelled must be a percentage below 100, such as 33%, not ${show(text)}`,
     );
@@ -263,7 +288,7 @@ function size(name: FlagName, text: string): number {
   );
 }
 
-function duration(name: FlagName, text: string, minMs: number): number {
+function duration(name: keyof Flags, text: string, minMs: number): number {
   const parsed = parseDuration(text);
   if (parsed.kind === 'reject') throw new FlagError(`--${name}: ${parsed.reason}`);
   if (parsed.ms >= minMs) return parsed.ms;

@@ -51,7 +51,7 @@ export function createLiveStage(seed: number, options = {}) {
     );
   }
   const client = (settings = {}) => connectClient(stage, invoke, { onWarning() {}, ...settings });
-  return { ...stage, dollars, client };
+  return { ...stage, dollars, client, invoke };
 }
 
 /** What `varve cost` with these flags charges for the items that a stage's `dollars` counts. */

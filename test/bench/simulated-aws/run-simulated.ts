@@ -8,6 +8,7 @@ import { STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
 import type { Result } from '../results.ts';
 import { PROJECTION_ROWS } from '../rows/projections.ts';
 import { ACCOUNT_ROWS } from './account-rows.ts';
+import { APPLICATION_ROWS } from './application-rows.ts';
 import { measureBare } from './bare-rows.ts';
 import { CAPACITY_ROWS } from './capacity-rows.ts';
 import { DEDUPLICATED_ROWS } from './deduplicated-rows.ts';
@@ -129,6 +130,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...LONG_SCHEDULE_ROWS,
       ...NAMED_SCHEDULE_ROWS,
       ...ACCOUNT_ROWS,
+      ...APPLICATION_ROWS,
       ...CAPACITY_ROWS,
       ...PUSHED_SINGLE_ROWS,
       ...EVENT_ROWS,

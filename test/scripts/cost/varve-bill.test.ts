@@ -196,20 +196,20 @@ test('thousands of pushed streams are billed for the invocations that they share
   expect(quantity / 0.5 / SECONDS_PER_MONTH).toBeLessThan(100);
 });
 
-test('a queue reads each batch once, and writes for its claim, its ack and a check every 30 s', () => {
+test('a queue reads each batch once, and writes for its claim, its ack, a check every 30 s and an hourly removal', () => {
   const [stream, queue] = [tracked(1), { ...tracked(1), queue: true, autoExpress: false }].map(
     (workload) => monthlyUnits(workload, volumeOf(workload)),
   );
   expect(stream.gets - queue.gets).toBeCloseTo(2 * PUBLISHES);
   expect(queue.writeUnits - stream.writeUnits).toBeCloseTo(
-    2 * PUBLISHES + (5 * SECONDS_PER_MONTH) / 30,
+    2 * PUBLISHES + (5 * SECONDS_PER_MONTH) / 30 + (4 * SECONDS_PER_MONTH) / 3_600,
   );
 });
 
 test.each([
-  [{ streams: 99 }, 0],
+  [{ streams: 99 }, 0.2],
   [{ streams: 100 }, 60],
-  [{ streams: 100, messagesPerSecond: 1 }, 0],
+  [{ streams: 100, messagesPerSecond: 1 }, 0.2],
   [{ streams: 100, readers: 0 }, 0],
 ])('queues with %j keep deliver running for %i s a minute', (change, seconds) => {
   const { lines } = varveBill({ ...tracked(1), queue: true, ...change });
