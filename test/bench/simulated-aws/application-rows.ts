@@ -58,7 +58,7 @@ const LONG_RETRIES = {
   seconds: 600,
   flags: { ...FLAGS.queue, retries: '3%@30s' },
 };
-const BUSY = { ...shortRetries(20), seconds: 300 };
+const BUSY = { ...shortRetries(20), seconds: 120, warmUpSeconds: 120 };
 
 const SINGLE_SOURCES = Object.entries(FLAGS).flatMap(([kind, flags]) =>
   [
