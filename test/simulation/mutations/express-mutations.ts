@@ -171,4 +171,17 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
+  {
+    name: 'quiet-flush-too-early',
+    what: 'schedules the flush of a quiet window for its start',
+    scenario: 'busy-stream',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/aws/express/bundle.ts',
+        find: '(window + 1) * QUIET_WINDOW_MS',
+        replace: 'window * QUIET_WINDOW_MS',
+      },
+    ],
+  },
 ];
