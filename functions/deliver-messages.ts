@@ -13,7 +13,7 @@ import {
   SCHEDULES,
   type WorkPass,
 } from '../lib/services/scheduled/due-work.ts';
-import { linkAbort } from '../lib/wire/linked-abort.ts';
+import { type LinkedAbort, linkAbort } from '../lib/wire/linked-abort.ts';
 import type { Summary } from './scheduled.ts';
 import { type DeliveryLoops, sharedLoops } from './shared-loops.ts';
 import type { FunctionStore } from './store.ts';
@@ -74,6 +74,7 @@ class DeliveryRun {
   readonly #waiting = new Set<DueWork>();
   /** The releases that have not begun a pass since schedules last stored occurrences. */
   #awaitedReleases = new Set<DueWork>();
+  readonly #pauses = new Map<DueWork, LinkedAbort>();
 
   constructor(
     { components, store }: DeliveryDependencies,
@@ -94,7 +95,6 @@ class DeliveryRun {
 
   /** Every kind keeps polling for as long as one is active, or the wake flags are being set. */
   async untilIdle(): Promise<void> {
-    const { clock } = this.#components;
     const idle = linkAbort(this.#signal);
     const loop = async (work: DueWork) => {
       while (!idle.signal.aborted && !this.isOver()) {
@@ -102,7 +102,7 @@ class DeliveryRun {
         const waitMs = await this.#pass(work);
         if (!this.#waiting.has(work)) this.#active.delete(work);
         if (this.#active.size === 0 && !this.#isFlagging) idle.end();
-        else await clock.wait(waitMs, idle.signal);
+        else await this.#pause(work, waitMs, idle.signal);
       }
     };
     const { schedules, releases, checks } = this.#loops;
@@ -111,6 +111,21 @@ class DeliveryRun {
     // At the end of a run, the next one may already have found nothing to wait for.
     await Promise.all([...this.#awaitedReleases].map((work) => this.#pass(work)));
     await this.#flagging;
+  }
+
+  async #pause(work: DueWork, ms: number, idle: AbortSignal): Promise<void> {
+    if (this.#awaitedReleases.has(work) && ms <= POLL_MS) return;
+    const pause = linkAbort(idle);
+    // The longer pause after a failure is never cut short.
+    if (ms <= POLL_MS) this.#pauses.set(work, pause);
+    await this.#components.clock.wait(ms, pause.signal);
+    pause.end();
+  }
+
+  /** An occurrence is already due when it is stored, so it must not also wait for a poll (SPEC SC3). */
+  #awaitReleases(): void {
+    this.#awaitedReleases = new Set(this.#loops.releases);
+    for (const work of this.#awaitedReleases) this.#pauses.get(work)?.end();
   }
 
   /** Keeps writers from starting further runs, each of which would poll and perform everything (SPEC L32). */
@@ -127,8 +142,7 @@ class DeliveryRun {
     try {
       this.#awaitedReleases.delete(work);
       const pass = await work.run(this.#components, untilMs, this.#signal);
-      if (work === this.#loops.schedules && pass.done > 0)
-        this.#awaitedReleases = new Set(this.#loops.releases);
+      if (work === this.#loops.schedules && pass.done > 0) this.#awaitReleases();
       this.#record(work, pass);
       this.#waiting.delete(work);
       if (pass.isBlocked || (await this.#isWorthWaiting(work, pass, untilMs)))

@@ -53,6 +53,23 @@ beforeEach(async () => {
   await createStream(store);
 });
 
+async function scheduleIn(ms: number) {
+    const at = store.clock.nowMs() + ms;
+    const destination = { kind: 'stream', name: STREAM };
+    const after = {
+      name: 'n',
+      tag: '0',
+      destination,
+      timing: { at },
+      dueMs: at,
+      missed: 0,
+      paused: false,
+      createdMs: 0,
+    };
+    const message = { record: holding({ body: 'last', dueMs: at }).batch.records };
+    await store.schedules.save({ name: 'n', after, message });
+}
+
 /** Runs `work` once, just before or after the next update of this kind. */
 function interleaved(update: string, moment: 'before' | 'after', work: () => Promise<void>) {
   meanwhile = { update, moment, work };
@@ -112,25 +129,24 @@ describe('a run', () => {
   });
 
   test('SC3: releases the occurrence that it stores in its last moment', async () => {
-    const at = store.clock.nowMs() + 61_750;
-    const destination = { kind: 'stream', name: STREAM };
-    const after = {
-      name: 'n',
-      tag: '0',
-      destination,
-      timing: { at },
-      dueMs: at,
-      missed: 0,
-      paused: false,
-      createdMs: 0,
-    };
-    const message = { record: holding({ body: 'last', dueMs: at }).batch.records };
-    await store.schedules.save({ name: 'n', after, message });
+    await scheduleIn(61_750);
     const { ended } = deliver();
     await settle();
     await pass(63_000);
     await ended;
     expect(await bodies()).toEqual(['last']);
+  });
+
+  test('SC3: releases an occurrence without waiting for the next poll', async () => {
+    await scheduleIn(100);
+    await delay('keeps it running', 5_000);
+    const { ended } = deliver();
+    await settle();
+    await store.clock.advance(100);
+    await settle();
+    expect(await bodies()).toEqual(['last']);
+    await pass(6_000);
+    await ended;
   });
 
   test('L11: picks up an earlier message that arrives while it waits', async () => {

@@ -15,7 +15,7 @@ const DRAINING_MS = WARM_UP_MS + 10_000;
 const TICK_MS = 20;
 
 /** Prices `seconds` of the steady load. Throws if a reminder is lost, repeated, early or cancelled and delivered. */
-export function measureReminders({ seed, perDay, cancelledPercent, hasKeys, seconds }) {
+export function measureReminders({ seed, perDay, cancelledPercent, hasKeys, asSchedules, seconds }) {
   const stage = createLiveStage(seed);
   const { clock, sleep } = stage;
   const varve = stage.client();
@@ -28,10 +28,11 @@ export function measureReminders({ seed, perDay, cancelledPercent, hasKeys, seco
     reminders[id] = { dueMs: clock.nowMs() + delay, isCancelled, lateMs: [] };
     const { body } = eventRecord({ id, key: 0 }, random);
     const key = hasKeys && { idempotencyKey: `reminder-${id}` };
-    const { held } = await queue.publish({ body, delay: `${delay}ms`, ...key });
+    const schedule = queue.schedule(`reminder-${id}`);
+    const { held } = await (asSchedules ? schedule.set({ message: { body }, delay }) : queue.publish({ body, delay: `${delay}ms`, ...key }));
     if (!isCancelled) return;
     await sleep(CANCELLED_AFTER_MS);
-    await varve.delayed.cancel(held[0].id);
+    await (asSchedules ? schedule.delete() : varve.delayed.cancel(held[0].id));
   }
 
   async function dollarsPerHour(): Promise<number> {
