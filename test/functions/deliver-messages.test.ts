@@ -2,6 +2,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { deliverMessages } from '../../functions/deliver-messages.ts';
 import { InvokeRefused } from '../../lib/aws/shared/retry-invoke.ts';
+import { wakeKey } from '../../lib/aws/shared/table-key.ts';
 import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
 import { createLocalWaker } from '../../lib/process/local-waker.ts';
 import { createSystemRandom } from '../../lib/process/system-random.ts';
@@ -334,4 +335,21 @@ describe('accepting a delayed message', () => {
     await delay('a', 1_000);
     expect({ there, woken }).toEqual({ there: 1, woken: 2 });
   });
+});
+
+test('L32: the poll after clearing the flags does not reuse the list of push wake-ups', async () => {
+  const nowMs = store.clock.nowMs();
+  const sleepUntil = (dueMs: number) =>
+    store.table.update(
+      { key: wakeKey('a'.repeat(32)), update: 'SET #d = :due', values: { ':due': { N: `${dueMs}` } } },
+      'hint',
+    );
+  await sleepUntil(nowMs + 3_600_000);
+  await store.wakeFlags.set(Number.POSITIVE_INFINITY);
+  expect(await store.push.wakeUps(nowMs + 60_000)).toEqual([]);
+
+  await sleepUntil(nowMs + 20_000);
+  await store.wakeFlags.clear();
+
+  expect(await store.push.wakeUps(nowMs + 60_000)).toMatchObject([{ dueMs: nowMs + 20_000 }]);
 });

@@ -113,12 +113,13 @@ const ITEMS_PER_PAGE = 2_000;
 export function createWakeUpList({
   table,
   clock,
+  runners,
 }: AwsContext): Pick<Push, 'wakeUps' | 'unfinished'> {
   let items: readonly Item[] = [];
-  let readMs = Number.NEGATIVE_INFINITY;
   let leasesAtMs = 0;
   const wakeUps = async (beforeMs: number) => {
-    if (clock.elapsedMs() - readMs >= items.length * REUSE_MS_PER_ITEM) {
+    const { listedMs = Number.NEGATIVE_INFINITY } = runners;
+    if (clock.elapsedMs() - listedMs >= items.length * REUSE_MS_PER_ITEM) {
       leasesAtMs = clock.nowMs();
       const shards = Array.from({ length: WAKE_SHARDS }, (_, shard) =>
         Array.fromAsync(
@@ -126,7 +127,7 @@ export function createWakeUpList({
         ),
       );
       items = (await Promise.all(shards)).flat();
-      readMs = clock.elapsedMs();
+      runners.listedMs = clock.elapsedMs();
     }
     return items
       .filter((item) => !isWaiting(leaseEndOf(item), leasesAtMs, RUNNER_LEASE_MS))
