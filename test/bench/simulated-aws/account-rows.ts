@@ -196,7 +196,7 @@ async function measureEventQueue(stage: Stage, options) {
   while (clock.elapsedMs() < endMs + 600_000) {
     const stream = names[Math.floor(chance() * names.length)];
     const ms = await stage.request((api) => publish(api, stream, chance() < 0.5 ? 20_000 : 0));
-    const seconds = (clock.elapsedMs() - endMs) / 1_000;
+    const seconds = Math.max(clock.elapsedMs() - endMs, 0) / 1_000;
     if (ms === undefined) lasted['refused publishes, s after'] = seconds;
     if (account.events.waiting.values().some(({ sentMs }) => sentMs < endMs))
       lasted['queued runs, s after'] = seconds;
