@@ -12,7 +12,7 @@ import {
   repairCommand,
 } from './bind-bucket.ts';
 import { sampleObjects } from './sample-objects.ts';
-import { boundBucket, expectedBucket, type Standing, standingOf } from './table-standing.ts';
+import { belongsElsewhere, boundBucket, type Standing, standingOf } from './table-standing.ts';
 
 /** A sample can take hundreds of reads, so a refused function does not repeat it for every request. */
 const REFUSAL_MS = 10_000;
@@ -29,7 +29,8 @@ export function createAdmission(pair: ProcessPair): Admit {
   let refusal: { readonly error: UnusableTable; readonly atMs: number } | undefined;
 
   async function checkServer(standing: Standing): Promise<void> {
-    if (expectedBucket(standing, name) === undefined) await requireAnyObject(pair);
+    // An earlier version of this server may have recorded its wrong bucket. A move has its own sample.
+    if (!belongsElsewhere(standing, pair)) await requireAnyObject(pair);
     // If a running server took the table back, servers with two buckets would both go on writing.
     if (wasAdmitted && boundBucket(standing, name) !== undefined)
       throw new UnusableTable(
@@ -61,6 +62,6 @@ async function requireAnyObject(pair: Pair): Promise<void> {
   const { found, missing } = await sampleObjects(pair);
   if (found > 0 || missing.length === 0) return;
   throw new UnusableTable(
-    `table ${name} does not name its bucket, and ${bucket} lacks its objects, such as ${missing[0]}; check --bucket and --table. If both are right, run ${repairCommand(pair)}`,
+    `table ${name} is not bound to a bucket yet, and ${bucket} lacks its objects, such as ${missing[0]}; check --bucket and --table. If both are right, run ${repairCommand(pair)}`,
   );
 }

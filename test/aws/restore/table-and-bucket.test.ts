@@ -256,3 +256,10 @@ test('FD26: a bucket gets its claim only once it has another object', async () =
   await api.maintain();
   expect(objects.names()).toContainEqual(expect.stringContaining('replaced/claims/'));
 });
+
+test('FD24: a wrong first server does not bind the bucket that its earlier version recorded', async () => {
+  await unbind(await account.addBucket());
+
+  await account.expectNoChange('table1', 'bucket2');
+  expect(await answer(functions())).toBe(SERVES);
+});
