@@ -124,6 +124,11 @@ export function errorOf(
   return new StoreError(message, { kind: failure.kind, sideEffects, cause });
 }
 
+/** Whether {@link errorOf} made this error for a read of the bucket. */
+export function isFailedBucketRead(error: unknown): boolean {
+  return error instanceof Error && /^(GetObject|ListObjectsV2) failed: /.test(error.message);
+}
+
 function classify(error: unknown, code: string): Classification {
   const classification = CLASSIFICATIONS.get(code);
   if (classification !== undefined) return classification;

@@ -15,6 +15,7 @@ import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsLocation, OpenedAws } from '../open-aws.ts';
 import { TTL_ATTRIBUTE } from '../shared/table-key.ts';
 import { createAwsClients, settingsFor } from './aws-clients.ts';
+import { isFailedBucketRead } from './aws-error.ts';
 
 const NOT_FOUND = { bucket: 'NoSuchBucket', table: 'ResourceNotFoundException' };
 const CREATE_TIMEOUT_MS = 30_000;
@@ -32,13 +33,17 @@ export async function requireResources(
     bucket: () => createBucket(clients.s3(), { ...config, ...config.services?.s3 }),
     table: () => createTable(clients.dynamodb(), config.table),
   };
-  async function problemsOf(kind: 'bucket' | 'table'): Promise<string[]> {
+  function subjectOf(kind: 'bucket' | 'table'): string {
     const { endpoint, region } = settingsFor(config, kind === 'bucket' ? 's3' : 'dynamodb');
-    const subject = `${kind} ${JSON.stringify(config[kind])} at ${endpoint ?? region}`;
+    return `${kind} ${JSON.stringify(config[kind])} at ${endpoint ?? region}`;
+  }
+  async function problemsOf(kind: 'bucket' | 'table'): Promise<string[]> {
     try {
       if (!(await failsWith(NOT_FOUND[kind], probes[kind]()))) return [];
       if (!config.createStore) {
-        return [`${subject} does not exist: check --${kind}, or add --create-store to create it`];
+        return [
+          `${subjectOf(kind)} does not exist: check --${kind}, or add --create-store to create it`,
+        ];
       }
       await create[kind]();
       await probes[kind]();
@@ -47,6 +52,7 @@ export async function requireResources(
       const { name, message } = rootError(error);
       // The table's probe can read the bucket, whose own probe reports this.
       if (kind === 'table' && name === NOT_FOUND.bucket) return [];
+      const subject = subjectOf(isFailedBucketRead(error) ? 'bucket' : kind);
       return [`cannot use ${subject}: ${message || name}`];
     }
   }
@@ -56,7 +62,7 @@ export async function requireResources(
   const problems = (await Promise.all([ofBucket, problemsOf('table')])).flat();
   clients.close();
   if (problems.length === 0) return;
-  throw unavailableError(problems.join('; '));
+  throw unavailableError([...new Set(problems)].join('; '));
 }
 
 async function createBucket(client: S3Client, { bucket, region }: AwsLocation): Promise<void> {
