@@ -12,7 +12,7 @@ import type { Item, QueryRequest, Table } from '../shared/table.ts';
 import { expressKey, REGISTRY, tailKey, timerPartition } from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
 import { decodeRegistryEntry } from '../streams/create-stream.ts';
-import { placeRefs } from '../streams/placed-refs.ts';
+import { newestTimeMs, placeRefs } from '../streams/placed-refs.ts';
 import { refsBefore } from '../streams/stream-index.ts';
 import { decodeTail, type Tail } from '../streams/tail-item.ts';
 
@@ -47,24 +47,40 @@ export async function sampleObjects({ table, objects }: Stores): Promise<Sample>
 }
 
 async function streamObjects(table: Table): Promise<readonly string[]> {
-  const entries = await readEnds(table, { k: REGISTRY });
-  const streams = new Set(entries.map((item) => decodeRegistryEntry(item).name));
+  const tails = await loadNewestTails(table);
   const sampled: (readonly string[])[] = [];
-  async function sample(stream: StreamName): Promise<void> {
-    if (sampled.length >= STREAMS_MAX) return;
-    const names = await outerObjects(table, stream).catch(noneIfCorrupt);
-    if (names.length > 0) sampled.push(names);
+  for (
+    let start = 0;
+    start < tails.length && sampled.length < STREAMS_MAX;
+    start += READS_AT_ONCE
+  ) {
+    const batch = tails.slice(start, start + READS_AT_ONCE);
+    const lists = await allEnded(
+      batch.map((tail) => outerObjects(table, tail).catch(noneIfCorrupt)),
+    );
+    sampled.push(...lists.filter((names) => names.length > 0));
   }
-  const slots = new Slots(READS_AT_ONCE);
-  await allEnded([...streams].map((stream) => slots.run(() => sample(stream))));
   return sampled.slice(0, STREAMS_MAX).flat();
 }
 
+/** The most recently written come first, because an outdated bucket lacks their objects. */
+async function loadNewestTails(table: Table): Promise<readonly Tail[]> {
+  const entries = await readEnds(table, { k: REGISTRY });
+  const streams = new Set(entries.map((item) => decodeRegistryEntry(item).name));
+  async function load(stream: StreamName): Promise<readonly Tail[]> {
+    const item = await table.get(tailKey(stream));
+    return item ? [decodeTail(item)] : [];
+  }
+  const slots = new Slots(READS_AT_ONCE);
+  const tails = await allEnded(
+    [...streams].map((stream) => slots.run(() => load(stream).catch(noneIfCorrupt))),
+  );
+  return tails.flat().toSorted((a, b) => newestTimeMs(b) - newestTimeMs(a));
+}
+
 /** The stream's oldest object, its newest chunk, and its newest bundle of express messages. */
-async function outerObjects(table: Table, stream: StreamName): Promise<readonly string[]> {
-  const item = await table.get(tailKey(stream));
-  const tail = item && decodeTail(item);
-  if (tail === undefined || tail.first === tail.next) return [];
+async function outerObjects(table: Table, tail: Tail): Promise<readonly string[]> {
+  if (tail.first === tail.next) return [];
   const chunksEnd = placeRefs(tail, tail.refs).findLast((ref) => !ref.isExpress)?.end ?? tail.base;
   const flushedEnd = await loadFlushedEnd(table, tail.streamId);
   const offsets = [...new Set([tail.first, chunksEnd - 1, flushedEnd - 1])];
