@@ -56,7 +56,8 @@ async function main(): Promise<number> {
   checkReplaced(replaces, parsed.store);
   const pointMs = point === undefined ? undefined : parseRestorePoint(point, clock);
   const output = json ? process.stderr : process.stdout;
-  const { audit, takeOver, close } = openAudit(parsed.store, clock, { replaces, mustTakeOver });
+  const options = { replaces, mustTakeOver, skipsDamage: skips };
+  const { audit, takeOver, close } = openAudit(parsed.store, clock, options);
   try {
     const steps = repair ? audit.repair(pointMs) : ((await takeOver?.()) ?? []);
     for await (const done of steps) output.write(`repaired: ${printable(done)}\n`);

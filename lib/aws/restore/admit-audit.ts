@@ -3,6 +3,7 @@ import { UnusableTable } from '../../ports/store-error.ts';
 import {
   bindBucket,
   checkObjects,
+  checkRecentUse,
   checkRelatives,
   describeMismatch,
   type MoveCheck,
@@ -16,6 +17,7 @@ import { belongsElsewhere, loadStanding, servedBucket } from './table-standing.t
 export async function admitChange(
   context: Pair & TakeOverContext,
   request: TakeOverRequest,
+  skipsDamage: boolean,
 ): Promise<void> {
   const standing = await loadStanding(context.table);
   if (!belongsElsewhere(standing, context)) return;
@@ -23,11 +25,13 @@ export async function admitChange(
   const isRefused = decision.kind === 'refused';
   // The takeover is about to fail, with its own fix.
   if (isRefused && (request.isRequired || !request.isRepair)) return;
+  const hasServed = servedBucket(standing, context.name) !== undefined;
   const checks: MoveCheck[] = [];
   // A takeover replaces the relatives, and a copy that has not served may be a drill or a refreshed clone.
-  if (isRefused && servedBucket(standing, context.name)) checks.push(checkRelatives);
-  // A repair skips the sample, so that a damaged store can move.
-  if (!request.isRepair) checks.push(checkObjects);
+  if (isRefused && hasServed) checks.push(checkRelatives);
+  // A repair skips the sample, so that a damaged store can move, unless it would then give up a stage's messages.
+  if (!request.isRepair || (skipsDamage && hasServed)) checks.push(checkObjects);
+  checks.push(checkRecentUse);
   await requireMovable(context, standing, checks);
 }
 

@@ -6,6 +6,7 @@ import type { Admit } from '../shared/table-layout.ts';
 import {
   bindBucket,
   checkObjects,
+  checkRecentUse,
   checkRelatives,
   describeMismatch,
   type Pair,
@@ -25,6 +26,9 @@ export interface ProcessPair extends Pair {
 
 export function createAdmission(pair: ProcessPair): Admit {
   const { name, bucket, clock, isFunction } = pair;
+  const checks = [checkRelatives, checkObjects];
+  // Functions take their table back from a server at once.
+  if (!isFunction) checks.push(checkRecentUse);
   let wasAdmitted = false;
   let refusal: { readonly error: UnusableTable; readonly atMs: number } | undefined;
 
@@ -42,7 +46,7 @@ export function createAdmission(pair: ProcessPair): Admit {
     if (refusal && Math.abs(clock.nowMs() - refusal.atMs) < REFUSAL_MS) throw refusal.error;
     try {
       if (!isFunction) await checkServer(standing);
-      await bindBucket(pair, standing.item, [checkRelatives, checkObjects]);
+      await bindBucket(pair, standing.item, checks);
     } catch (error) {
       if (error instanceof UnusableTable) refusal = { error, atMs: clock.nowMs() };
       throw error;

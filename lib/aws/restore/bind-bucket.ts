@@ -4,9 +4,9 @@
  */
 import type { Random } from '../../ports/random.ts';
 import { UnusableTable, unavailableError } from '../../ports/store-error.ts';
-import { type Activity, loadActivity } from '../maintenance/uptime-item.ts';
+import { type Activity, loadActivity, loadUptimeRecord } from '../maintenance/uptime-item.ts';
 import type { Item } from '../shared/table.ts';
-import { describeClaim, loadHolder } from './bucket-claim.ts';
+import { describeClaim, isEmptyBucket, loadHolder } from './bucket-claim.ts';
 import { IDLE_MS_MIN, type TakeOverContext } from './plan-take-over.ts';
 import { sampleObjects } from './sample-objects.ts';
 import {
@@ -17,6 +17,7 @@ import {
   ownBucket,
   pendingTakeOver,
   type Standing,
+  servedBucket,
   standingOf,
 } from './table-standing.ts';
 
@@ -102,4 +103,24 @@ export async function checkObjects(pair: Pair): Promise<string | undefined> {
   const [missing] = (await sampleObjects(pair)).missing;
   if (missing === undefined) return undefined;
   return `${pair.bucket} lacks the object ${missing}. If ${pair.bucket} is the right bucket, stop all servers, and copy the table's objects into it. If some are lost, then run ${repairCommand(pair)}`;
+}
+
+/** Servers may have stopped just now for a move, so only a bucket that is evidently no copy must wait. */
+export async function checkRecentUse(pair: Pair, standing: Standing): Promise<string | undefined> {
+  const { name, bucket, table, nowMs } = pair;
+  const served = servedBucket(standing, name);
+  // A copy has inherited the uptime of its original.
+  if (served === undefined) return undefined;
+  const uptime = await loadUptimeRecord(table);
+  if (uptime === undefined || nowMs() - uptime.seenMs >= IDLE_MS_MIN) return undefined;
+  if (await resemblesCopy(pair, standing, served)) return undefined;
+  return `it was maintained in the last ten minutes, and ${bucket} has none of its objects. If ${bucket} is the right bucket, stop all servers, wait ten minutes, and try again`;
+}
+
+async function resemblesCopy(pair: Pair, standing: Standing, served: string): Promise<boolean> {
+  // A copied claim keeps the name of the bucket that it was written for.
+  for (const bucket of [served, pair.bucket])
+    if ((await loadHolder({ ...pair, bucket }, standing)) === pair.name) return true;
+  const { found, missing } = await sampleObjects(pair);
+  return found > 0 || (missing.length === 0 && (await isEmptyBucket(pair.objects)));
 }

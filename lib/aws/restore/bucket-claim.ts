@@ -48,8 +48,12 @@ export async function ensureClaim(claimant: Claimant, standing: Standing): Promi
   const holder = await loadHolder(claimant, standing);
   if (holder !== undefined || standing.layout < CLAIM_LAYOUT) return holder ?? name;
   // The rollback of a first deployment deletes only an empty bucket (SPEC FD26).
-  const { done: isEmpty } = await objectNames(objects, '').next();
-  return isEmpty ? name : await writeClaim(claimant, standing);
+  return (await isEmptyBucket(objects)) ? name : await writeClaim(claimant, standing);
+}
+
+export async function isEmptyBucket(objects: Objects): Promise<boolean> {
+  const { done } = await objectNames(objects, '').next();
+  return done === true;
 }
 
 async function writeClaim(claimant: Claimant, standing: Standing): Promise<string> {

@@ -119,6 +119,10 @@ test('FD23 FD25: servers move to a copy at once, and a clone serves beside its o
   const moved = await startServer(pair);
   await moved.publish('moved');
   await expect(startServer(store)).rejects.toThrow(`belongs to the bucket ${copy.bucket}`);
+  await expect(audit(store, '--repair', '--skip-damaged')).rejects.toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('lacks the object'),
+  });
 
   const { table } = clone.connect();
   for (const item of await itemsIn(store)) await table.put({ item }, 'repair');

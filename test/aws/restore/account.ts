@@ -111,13 +111,17 @@ export class Account {
   }
 
   open(table: string, bucket: string, options = {}) {
+    return this.openAudit(table, bucket, options).audit;
+  }
+
+  openAudit(table: string, bucket: string, options = {}) {
     const dependencies = {
       clock: createManualClock(this.nowMs),
       random: createSystemRandom(),
       meter: createPrometheusMeter(),
       telemetry: { error() {}, warn() {} },
     };
-    return openAwsAudit({ table, bucket }, dependencies, options).audit;
+    return openAwsAudit({ table, bucket }, dependencies, options);
   }
 
   async repair(table: string, bucket: string, options = {}): Promise<string> {

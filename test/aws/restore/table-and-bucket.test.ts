@@ -10,6 +10,7 @@ vi.mock('../../../lib/aws/sdk/create-aws.ts');
 const SERVES = 'serves';
 const MISMATCH = 'table table1 belongs to the bucket bucket1, not bucket2; check --bucket';
 const REPAIR = 'varve audit --repair --store aws --bucket bucket1 --table table1';
+const MAINTAINED = 'it was maintained in the last ten minutes';
 const WATCHER = { found() {}, progress() {} };
 
 let account: Account;
@@ -48,6 +49,21 @@ async function unbind(recorded?: string): Promise<void> {
 async function loseObjects(): Promise<void> {
   const objects = account.buckets.get('bucket1');
   await objects.deleteMany(objects.names().filter((name) => !name.startsWith('replaced/')));
+}
+
+/** Returns the bucket of an unrelated stage. */
+async function addOtherStage(): Promise<string> {
+  const bucket = await account.addBucket();
+  await account.addStage(bucket, await account.addTable([]), []);
+  return bucket;
+}
+
+/** Leaves a table that a server has just maintained, and that refers to no object. */
+async function emptyStream(): Promise<void> {
+  const api = server('bucket1');
+  await api.call('DELETE /v1/streams/s');
+  await api.call('PUT /v1/streams/s');
+  await api.maintain();
 }
 
 test.each([server, functions])(
@@ -96,6 +112,58 @@ test('FD23: servers move to a complete copy at once, and a running one does not 
   expect(await answer(forgotten)).toMatch(/bucket bucket2, not bucket1.*restart the server/);
 });
 
+test('FD22: a server that the table has left stores no object for a stream that it knows', async () => {
+  const forgotten = server('bucket1');
+  await publish(forgotten, 's');
+  await forgotten.clock.advance(RECHECK_MS - 1);
+  await publish(forgotten, 's');
+  await answer(server(await account.addBucket('bucket1')));
+  await forgotten.clock.advance(1);
+  const before = account.contents('table1', 'bucket1');
+
+  expect((await forgotten.call('POST /v1/streams/s/messages', { body: 'text' })).status).toBe(503);
+  expect(account.contents('table1', 'bucket1')).toEqual(before);
+});
+
+test('FD23: a server that has yet to notice a move does not record its bucket', async () => {
+  const forgotten = server('bucket1');
+  await answer(forgotten);
+  await server(await account.addBucket('bucket1')).maintain();
+
+  await forgotten.maintain();
+  expect(await layout()).toMatchObject({ c: { S: 'bucket2' } });
+});
+
+test("FD23 FD25: a table without objects moves to another stage's bucket only once it is idle", async () => {
+  const other = await addOtherStage();
+  await emptyStream();
+  account.nowMs += 10 * 60_000 - 1;
+  const before = account.contents('table1', other);
+
+  expect(await answer(server(other))).toContain(MAINTAINED);
+  await expect(account.repair('table1', other)).rejects.toThrow(MAINTAINED);
+  expect(account.contents('table1', other)).toEqual(before);
+  account.nowMs += 1;
+  expect(await answer(server(other))).toBe(SERVES);
+});
+
+test.each(['bucket1', undefined])(
+  'FD23: a table without objects moves at once to a copy or an empty bucket, and back (%#)',
+  async (source) => {
+    await emptyStream();
+
+    expect(await answer(server(await account.addBucket(source)))).toBe(SERVES);
+    expect(await answer(server('bucket1'))).toBe(SERVES);
+  },
+);
+
+test('FD23: functions need no claim to take a table without objects from a server', async () => {
+  const shared = await addOtherStage();
+  await emptyStream();
+
+  expect(await answer(functions(shared))).toBe(SERVES);
+});
+
 test('FD23: a table stays for ten minutes after maintenance by functions, but its clone does not wait', async () => {
   await functions().maintain();
   await server('bucket1').maintain();
@@ -132,7 +200,13 @@ const ADDITIONS = {
     await api.maintain();
   },
   async 'a chunk behind many empty streams'(api) {
-    for (let index = 0; index < 150; index++) await api.call(`PUT /v1/streams/empty${index}`);
+    for (let index = 0; index < 500; index++) await api.call(`PUT /v1/streams/empty${index}`);
+    await publish(api, 's');
+  },
+  async 'a chunk behind many older streams'(api) {
+    for (let index = 0; index < 150; index++) await publish(api, `older${index}`);
+    await account.sync('bucket1', 'bucket2');
+    await api.clock.advance(1_000);
     await publish(api, 's');
   },
 };
@@ -167,6 +241,13 @@ test.each(['bucket1', undefined])(
   },
 );
 
+test('FD24: a wrong first server does not bind the bucket that its earlier version recorded', async () => {
+  await unbind(await account.addBucket());
+
+  await account.expectNoChange('table1', 'bucket2');
+  expect(await answer(functions())).toBe(SERVES);
+});
+
 test('FD24: functions take their table back from a server at once, and record their bucket again', async () => {
   const stage = functions();
   await stage.maintain();
@@ -198,7 +279,7 @@ test('FD24: a clone that 0.7.0 maintained serves although its drill has claimed 
   expect(await account.use(clone, 'bucket2')).toMatchObject({ status: 200, deleted: [] });
 });
 
-test.each(['bucket2', undefined])(
+test.each(['bucket1', 'bucket2', undefined])(
   'FD24 FD25: if no bucket is evidently right, the error names the repair, which decides (recorded: %s)',
   async (recorded) => {
     await loseObjects();
@@ -235,6 +316,47 @@ test('FD25: a repair moves a table without a sample, but not from its functions'
   );
 });
 
+test.each([addOtherStage, () => account.addBucket()])(
+  'FD25: a repair with an unrelated bucket does not take a table from its servers (%#)',
+  async (addBucket) => {
+    const wrong = await addBucket();
+    await server('bucket1').maintain();
+    const before = account.contents('table1', wrong);
+
+    await expect(account.repair('table1', wrong)).rejects.toThrow(MAINTAINED);
+    expect(account.contents('table1', wrong)).toEqual(before);
+  },
+);
+
+test('FD25: a repair moves a table at once to a copy, even if all its objects are lost', async () => {
+  await loseObjects();
+
+  expect(await answer(server(await account.addBucket('bucket1')))).toContain('audit --repair');
+  expect(await account.repair('table1', 'bucket2')).toContain('moved table');
+});
+
+test('FD25: a repair that accepts losses needs the sample, except for a copy that has not served', async () => {
+  const options = { skipsDamage: true };
+  const clone = await account.copyOf(account.stages[0]);
+  expect(await account.repair(clone, await account.addBucket(), options)).toContain('moved table');
+
+  account.nowMs += HOUR_MS;
+  const before = account.contents('table1', await account.addBucket());
+  await expect(account.repair('table1', 'bucket3', options)).rejects.toThrow('lacks the object');
+  expect(account.contents('table1', 'bucket3')).toEqual(before);
+});
+
+test('FD25: a takeover without a repair needs the sample', async () => {
+  const copy = await account.copyOf(account.stages[0]);
+  await account.repair(copy, 'bucket1');
+  account.nowMs += HOUR_MS;
+  const before = account.contents(copy, await account.addBucket());
+
+  const { takeOver } = account.openAudit(copy, 'bucket2', { replaces: ['table1'] });
+  await expect(takeOver()).rejects.toThrow('bucket2 lacks the object');
+  expect(account.contents(copy, 'bucket2')).toEqual(before);
+});
+
 test("FD24: a clone's repair is recorded as 0.8.0 does it, and that record binds the clone", async () => {
   const clone = await account.copyOf(account.stages[0]);
   await account.repair(clone, await account.addBucket('bucket1'));
@@ -255,11 +377,4 @@ test('FD26: a bucket gets its claim only once it has another object', async () =
   await api.clock.advance(RECHECK_MS);
   await api.maintain();
   expect(objects.names()).toContainEqual(expect.stringContaining('replaced/claims/'));
-});
-
-test('FD24: a wrong first server does not bind the bucket that its earlier version recorded', async () => {
-  await unbind(await account.addBucket());
-
-  await account.expectNoChange('table1', 'bucket2');
-  expect(await answer(functions())).toBe(SERVES);
 });
