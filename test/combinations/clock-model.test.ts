@@ -160,7 +160,8 @@ const cases = IS_FULL
   ? SEEDS.flatMap(casesOf)
   : [...casesOf(1).filter((_, at) => at % 3 === 0), ...RARE.map(caseNamed)];
 
-for (const one of cases)
+// This run applies no retention.
+for (const one of cases.filter(({ row }) => !row.limit))
   test(`CL4: ${one.name} resumes after random steps`, async () => {
     const server = await startServer(one.store, createChance(0, `server ${one.name}`));
     try {
