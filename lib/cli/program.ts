@@ -106,14 +106,18 @@ export async function run(args: readonly string[], host: Host): Promise<number> 
   }
 }
 
-async function report(error: unknown, context: Context, command: Command): Promise<number> {
-  if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT.usage;
+function messageOf(error: unknown, context: Context, command: Command): string {
   const problem = error instanceof Error ? error.message : String(error);
   const { env } = context.host;
   const url = unreachedUrl(error, context);
-  const message = staysDirect(command.name())
+  return staysDirect(command.name())
     ? problem
     : withProxyAdvice(problem, error, url ? withProxyFor(url, env) : env);
+}
+
+async function report(error: unknown, context: Context, command: Command): Promise<number> {
+  if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT.usage;
+  const message = messageOf(error, context, command);
   const cause = causeOf(error);
   if (!(cause instanceof ClientError)) {
     context.warn(message);

@@ -113,7 +113,10 @@ function* rows() {
       `reminders: a million a day, ${name} idempotency keys`,
       ({ seed }) => measureReminders({ ...REMINDERS, hasKeys, seed }),
     ];
-  yield ['reminders: a million a day, as schedules', ({ seed }) => measureReminders({ ...REMINDERS, asSchedules: true, seed })];
+  yield [
+    'reminders: a million a day, as schedules',
+    ({ seed }) => measureReminders({ ...REMINDERS, asSchedules: true, seed }),
+  ];
   yield ['a whole stage in a steady state', measureWholeStage];
 }
 

@@ -15,7 +15,14 @@ const DRAINING_MS = WARM_UP_MS + 10_000;
 const TICK_MS = 20;
 
 /** Prices `seconds` of the steady load. Throws if a reminder is lost, repeated, early or cancelled and delivered. */
-export function measureReminders({ seed, perDay, cancelledPercent, hasKeys, asSchedules, seconds }) {
+export function measureReminders({
+  seed,
+  perDay,
+  cancelledPercent,
+  hasKeys,
+  asSchedules,
+  seconds,
+}) {
   const stage = createLiveStage(seed);
   const { clock, sleep } = stage;
   const varve = stage.client();
@@ -29,7 +36,9 @@ export function measureReminders({ seed, perDay, cancelledPercent, hasKeys, asSc
     const { body } = eventRecord({ id, key: 0 }, random);
     const key = hasKeys && { idempotencyKey: `reminder-${id}` };
     const schedule = queue.schedule(`reminder-${id}`);
-    const { held } = await (asSchedules ? schedule.set({ message: { body }, delay }) : queue.publish({ body, delay: `${delay}ms`, ...key }));
+    const { held } = await (asSchedules
+      ? schedule.set({ message: { body }, delay })
+      : queue.publish({ body, delay: `${delay}ms`, ...key }));
     if (!isCancelled) return;
     await sleep(CANCELLED_AFTER_MS);
     await (asSchedules ? schedule.delete() : varve.delayed.cancel(held[0].id));

@@ -20,7 +20,11 @@ describe.each(STORES)('%s', (store) => {
     await push.pass(1_000);
 
     expect(push.api.errors).toEqual([]);
-    expect(await push.request(`GET ${GROUP}`)).toMatchObject({ ready: 50, deferred: 50, inflight: 0 });
+    expect(await push.request(`GET ${GROUP}`)).toMatchObject({
+      ready: 50,
+      deferred: 50,
+      inflight: 0,
+    });
   });
 
   test('PU8: a message that outlives its TTL in a failed call is dead-lettered without a further receive', async () => {

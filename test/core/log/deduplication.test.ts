@@ -7,9 +7,10 @@ import {
   NO_VALUES,
   parseCacheTtl,
   type RecordedValue,
+  readValue,
   type ValuedMessage,
   valueKey,
-readValue } from '../../../lib/core/log/deduplication.ts';
+} from '../../../lib/core/log/deduplication.ts';
 
 interface Arrival {
   readonly value: string;
@@ -155,6 +156,9 @@ test.each(['', '0', '-1', '1.5', '1e-3', 'abc', 'true', ' 1', '9007199254740992'
   },
 );
 
-test.for(['""', '{}', '[1]', 'null'])('M1: messages with the header %s are no duplicates', (json) => {
-  expect(readValue(new Map([['id', json]]), 'id')).toEqual({ kind: 'none' });
-});
+test.for(['""', '{}', '[1]', 'null'])(
+  'M1: messages with the header %s are no duplicates',
+  (json) => {
+    expect(readValue(new Map([['id', json]]), 'id')).toEqual({ kind: 'none' });
+  },
+);

@@ -30,7 +30,8 @@ function viewOf(declared, { queue, state, ...more } = {}) {
   return queueView({ settings, state: whole, rows: [], first: 0, next: 5, nowMs: NOW_MS, ...more });
 }
 
-const rowsAfter = ({ rows }, state) => rows.flatMap(({ after }) => (after?.state === state ? after : []));
+const rowsAfter = ({ rows }, state) =>
+  rows.flatMap(({ after }) => (after?.state === state ? after : []));
 const queueAfterTask = (view) => nextSweepTask(view).change.structure.queue;
 
 test('Q13: a length limit counts neither leased messages nor those that a consumer can take', () => {
@@ -54,7 +55,8 @@ test('Q13: messages that arrive while a consumer has credit do not expire', () =
 
 test('Q13: a limit on bytes first leaves out the offered messages, and then spares them', () => {
   const offered = runOf(0, 1);
-  const of = (queue) => viewOf({ ...WAITING, max_length_bytes: 9 }, { queue: { offered, ...queue } });
+  const of = (queue) =>
+    viewOf({ ...WAITING, max_length_bytes: 9 }, { queue: { offered, ...queue } });
   expect(nextSweepTask(of({ bytes: 10 }))).toEqual({ kind: 'uncount', runs: offered });
   expect(nextSweepTask(of({ bytes: 8, uncounted: offered }))).toBeUndefined();
   expect(unionOf(overflowOrder(of(), [], 'maxlenbytes'))).toEqual(runOf(1, 5));
@@ -107,7 +109,10 @@ test('Q7: a queue is not abandoned without expires, or before its first recorded
 });
 
 test('Q5: a page that needs several writes counts only the bytes of those indexed so far', () => {
-  const view = viewOf({ max_priority: 255, max_length_bytes: 999 }, { queue: { indexed: 0 }, next: 200 });
+  const view = viewOf(
+    { max_priority: 255, max_length_bytes: 999 },
+    { queue: { indexed: 0 }, next: 200 },
+  );
   const messages = range(0, 200).map((offset) => ({
     offset,
     bytes: 1,
