@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { costReport } from '../../../lib/programs/cost/report.ts';
 import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
-import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
+import { SECONDS_PER_MONTH, SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
 import { workerPolls } from '../../../lib/programs/cost/worker-polls.ts';
 import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 import { APPLICATIONS, priceApplication } from '../../bench/simulated-aws/application-rows.ts';
@@ -65,13 +65,17 @@ test('the report names what it leaves out', () => {
 });
 
 fullTest(
-  'the price of a stream and six queues with retries is within 20% of the model',
+  "the manual's price of a stream and six queues with retries is within 20% of the model",
   async () => {
-    const figures = await priceApplication(APPLICATIONS['a stream and six queues'], 20_261_130);
+    const application = APPLICATIONS['a stream and six queues'];
+    const figures = await priceApplication(application, 20_261_130);
+    // The manual adds $5 for each million messages of a stream.
+    const [stream] = application.sources;
+    const price = figures['dollars/month, estimated'] + (5 * stream.rate * SECONDS_PER_MONTH) / 1e6;
 
     expect(figures).toMatchObject({ unhandled: 0, duplicates: 0, 'logged errors': 0 });
     expect(
-      Math.abs(figures['dollars/month'] / figures['dollars/month, estimated'] - 1),
+      Math.abs(figures['dollars/month'] / price - 1),
     ).toBeLessThan(0.2);
   },
   600_000,
