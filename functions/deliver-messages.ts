@@ -53,6 +53,7 @@ export async function deliverMessages(
     // Work of one kind can schedule another, and a publisher that finds the flag set invokes no run (PROTOCOL R12a).
     if (!(await store.wakeFlags.clear()) && run.summary.done === doneBefore) break;
   }
+  if (run.isOver()) await store.wakeFlags.leave();
   if (run.failures.length > 0) throw run.failures[0];
   return run.summary;
 }

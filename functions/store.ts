@@ -10,7 +10,11 @@ import type { FunctionSettings } from './settings.ts';
 export interface FunctionStore extends StorePorts {
   readonly kind: 'embedded' | 'aws';
   /** They tell writers that the deliver function is running, or was woken. */
-  readonly wakeFlags: { set(untilElapsedMs: number): Promise<void>; clear(): Promise<boolean> };
+  readonly wakeFlags: {
+    set(untilElapsedMs: number): Promise<void>;
+    leave(): Promise<void>;
+    clear(): Promise<boolean>;
+  };
   readonly waker: Waker;
   readonly maintenance: Maintenance;
   readonly invokeAssist?: InvokeAssist | undefined;

@@ -55,20 +55,20 @@ beforeEach(async () => {
 });
 
 async function scheduleIn(ms: number) {
-    const at = store.clock.nowMs() + ms;
-    const destination = { kind: 'stream', name: STREAM };
-    const after = {
-      name: 'n',
-      tag: '0',
-      destination,
-      timing: { at },
-      dueMs: at,
-      missed: 0,
-      paused: false,
-      createdMs: 0,
-    };
-    const message = { record: holding({ body: 'last', dueMs: at }).batch.records };
-    await store.schedules.save({ name: 'n', after, message });
+  const at = store.clock.nowMs() + ms;
+  const destination = { kind: 'stream', name: STREAM };
+  const after = {
+    name: 'n',
+    tag: '0',
+    destination,
+    timing: { at },
+    dueMs: at,
+    missed: 0,
+    paused: false,
+    createdMs: 0,
+  };
+  const message = { record: holding({ body: 'last', dueMs: at }).batch.records };
+  await store.schedules.save({ name: 'n', after, message });
 }
 
 /** Runs `work` once, just before or after the next update of this kind. */
@@ -213,7 +213,7 @@ test('L11: a run reports how late it released a message', async () => {
 
 describe('a scheduled run that waits', () => {
   const flags = () =>
-    store.table.items().filter(({ k, w }) => k.S.startsWith('M') && w?.N === '1').length;
+    store.table.items().filter(({ k, w }) => k.S.startsWith('M') && Number(w?.N) > 0).length;
 
   async function startWaiting() {
     await delay('soon', 70_000);
@@ -244,6 +244,36 @@ describe('a scheduled run that waits', () => {
       expect({ meanwhile, flags: flags() }).toEqual({ meanwhile: undefined, flags: 0 });
     },
   );
+
+  test.each([
+    ['is late', 0],
+    ['has started', 4],
+  ])('L32: at its end, if the next run %s, leaves %i flags', async (next, left) => {
+    await delay('a', 110_000);
+    await delay('b', 160_000);
+    await store.clock.advance(60_000);
+    const { ended } = deliver();
+    await pass(60_000);
+    if (next === 'has started') await store.another().wakeFlags.set(Number.POSITIVE_INFINITY);
+    await pass(3_000);
+    await ended;
+    expect(flags()).toBe(left);
+  });
+
+  test('L32: clears the flags that it has set, although no poll has seen them', async () => {
+    await store.wakeFlags.set(Number.POSITIVE_INFINITY);
+    await store.wakeFlags.clear();
+    expect(flags()).toBe(0);
+  });
+
+  test('L32: does not end while the write of a flag is open', async () => {
+    interleaved(RAISES, 'before', () => store.clock.wait(64_000, new AbortController().signal));
+    const { ended, run } = await startWaiting();
+    await pass(63_000);
+    expect(run.report).toBeUndefined();
+    await pass(2_000);
+    await ended;
+  });
 
   test('L32: takes back a flag whose write was slow', async () => {
     interleaved(RAISES, 'before', () => store.clock.wait(3_000, new AbortController().signal));
@@ -290,6 +320,8 @@ describe('accepting a delayed message', () => {
     const { ended } = deliver();
     for (let seconds = 10; seconds <= 70; seconds += 10) {
       await pass(10_000);
+      // As the next scheduled run does.
+      if (seconds === 60) await store.another().wakeFlags.set(Number.POSITIVE_INFINITY);
       await delay(String(seconds), 30_000);
     }
     await ended;
@@ -341,7 +373,11 @@ test('L32: the poll after clearing the flags does not reuse the list of push wak
   const nowMs = store.clock.nowMs();
   const sleepUntil = (dueMs: number) =>
     store.table.update(
-      { key: wakeKey('a'.repeat(32)), update: 'SET #d = :due', values: { ':due': { N: `${dueMs}` } } },
+      {
+        key: wakeKey('a'.repeat(32)),
+        update: 'SET #d = :due',
+        values: { ':due': { N: `${dueMs}` } },
+      },
       'hint',
     );
   await sleepUntil(nowMs + 3_600_000);

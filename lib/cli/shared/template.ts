@@ -76,7 +76,7 @@ const PARAMETERS: Record<string, Fields> = {
     AllowedPattern: INVOCATIONS_PATTERN.source,
   }),
   push_memory_mb: count('Memory of push', memoryRange('push_memory_mb')),
-  auto_express: text('Busy queues use the table; all adds streams, and needs more write units', {
+  auto_express: text('Active queues use the table; all adds streams, and needs more write units', {
     AllowedValues: AUTO_EXPRESS_VALUES.map(String),
   }),
   table_read_units: count('Set together with TableWriteUnits', { MinValue: 0 }),
