@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { costReport } from '../../../lib/programs/cost/report.ts';
 import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
-import { SECONDS_PER_MONTH, SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
+import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
 import { workerPolls } from '../../../lib/programs/cost/worker-polls.ts';
 import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 import { APPLICATIONS, priceApplication } from '../../bench/simulated-aws/application-rows.ts';
