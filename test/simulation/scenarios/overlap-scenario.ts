@@ -37,9 +37,12 @@ class OverlapStage {
   readonly #slowFlagsMs: number[] = [];
   readonly #firstRunMs: number;
   readonly #layout;
+  /** Each scheduled run starts this much later than the one before. Runs then have no other fault. */
+  readonly #driftMs: number;
   #lastTickMs = 0;
 
-  constructor(world: World, options: ClusterOptions) {
+  constructor(world: World, options: ClusterOptions, driftMs = 0) {
+    this.#driftMs = driftMs;
     this.world = world;
     this.cluster = new Cluster(world, { ...options, services: 0 }, undefined);
     const newest = LAYOUT_OF.wakeFlagItems - this.chance.below(2);
@@ -79,13 +82,15 @@ class OverlapStage {
   /** The latest time at which a run must be open for the message. */
   deadlineMs({ storedMs, dueMs }): number {
     const slowMs = this.#slowFlagsMs.filter((ms) => Math.abs(ms - storedMs) < LATE_MS_MAX);
-    return [...this.#lossesMs, ...slowMs]
-      .sort((a, b) => a - b)
-      .reduce(
-        (latestMs, ms) =>
-          ms < latestMs + LATE_MS_MAX ? Math.max(latestMs, this.#nextRunMs(ms)) : latestMs,
-        dueMs,
-      );
+    return (
+      [...this.#lossesMs, ...slowMs]
+        .sort((a, b) => a - b)
+        .reduce(
+          (latestMs, ms) =>
+            ms < latestMs + LATE_MS_MAX ? Math.max(latestMs, this.#nextRunMs(ms)) : latestMs,
+          dueMs,
+        ) + this.#driftMs
+    );
   }
 
   #nextRunMs(afterMs: number): number {
@@ -94,7 +99,7 @@ class OverlapStage {
 
   async #runSchedule(): Promise<void> {
     for (let run = 0; ; run++) {
-      const startMs = this.#firstRunMs + run * MINUTE_MS;
+      const startMs = this.#firstRunMs + run * (MINUTE_MS + this.#driftMs);
       await this.#tickUntil(startMs);
       if (run >= SCHEDULED_RUNS - 1 && this.#open.size === 0) break;
       this.#startRun();
@@ -117,7 +122,7 @@ class OverlapStage {
   }
 
   #wake(): void {
-    if (!this.chance.percent(5)) {
+    if (this.#driftMs > 0 || !this.chance.percent(5)) {
       this.#startRun();
       return;
     }
@@ -126,6 +131,10 @@ class OverlapStage {
   }
 
   #startRun(): void {
+    if (this.#driftMs > 0) {
+      this.start((instance) => deliverMessages(instance, signal));
+      return;
+    }
     const isOlder = this.chance.percent(20);
     const process = this.start(
       (instance) => {
@@ -200,4 +209,10 @@ export const OVERLAP_SCENARIO: Scenario<OverlapStage> = {
   begin: async (world, options) => new OverlapStage(world, options),
   finish,
   cast: [{ work: publish, clients: 2, rounds: 4 }],
+};
+
+export const LATE_SCHEDULE_SCENARIO: Scenario<OverlapStage> = {
+  ...OVERLAP_SCENARIO,
+  name: 'late-schedule',
+  begin: async (world, options) => new OverlapStage(world, options, 8_000),
 };

@@ -50,7 +50,7 @@ import {
   spill,
   sweep,
 } from './maintain.ts';
-import { OVERLAP_SCENARIO } from './overlap-scenario.ts';
+import { LATE_SCHEDULE_SCENARIO, OVERLAP_SCENARIO } from './overlap-scenario.ts';
 import { PARTITION_CHANGE_SCENARIO } from './partition-change-scenario.ts';
 import { PARTITION_SCENARIOS } from './partition-scenarios.ts';
 import { RACE_SCENARIOS } from './race-scenarios.ts';
@@ -228,6 +228,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...BULK_SCENARIOS,
   WAKE_SCENARIO,
   OVERLAP_SCENARIO,
+  LATE_SCHEDULE_SCENARIO,
   SCHEDULE_SCENARIO,
   FAN_OUT_SCENARIO,
   POSTPONING_SCENARIO,
