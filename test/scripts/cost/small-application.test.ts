@@ -74,9 +74,7 @@ fullTest(
     const price = figures['dollars/month, estimated'] + (5 * stream.rate * SECONDS_PER_MONTH) / 1e6;
 
     expect(figures).toMatchObject({ unhandled: 0, duplicates: 0, 'logged errors': 0 });
-    expect(
-      Math.abs(figures['dollars/month'] / price - 1),
-    ).toBeLessThan(0.2);
+    expect(Math.abs(figures['dollars/month'] / price - 1)).toBeLessThan(0.2);
   },
   600_000,
 );
