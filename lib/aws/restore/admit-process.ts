@@ -19,7 +19,7 @@ import { belongsElsewhere, boundBucket, type Standing, standingOf } from './tabl
 const REFUSAL_MS = 10_000;
 
 export interface ProcessPair extends Pair {
-  /** Its bucket comes from its stack, and nobody restarts it. */
+  /** Its bucket comes from its stack, and no operator restarts it. */
   readonly isFunction: boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
 }

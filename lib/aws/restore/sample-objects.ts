@@ -20,7 +20,7 @@ import { decodeTail, type Tail } from '../streams/tail-item.ts';
 const END_ITEMS_MAX = 500;
 /** Streams without objects do not count. */
 const STREAMS_MAX = 100;
-/** Of the oldest, and of the newest bodies of one shard, or of the bulks. */
+/** Bodies that are sampled at each end of a shard, and of the list of bulks. */
 const END_BODIES_MAX = 10;
 const READS_AT_ONCE = 32;
 

@@ -1,4 +1,4 @@
-/** What queues use in a month beyond streams: claims, checks and removals. */
+/** The monthly usage of queues beyond that of streams: claims, checks and removals. */
 import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';
 import { retryUsage } from './retry-usage.ts';
 import {

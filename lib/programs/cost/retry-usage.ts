@@ -1,4 +1,4 @@
-/** What failed attempts add to a month. Each further wait of a message is twice as long, as by default. */
+/** The monthly usage of failed attempts. Each further wait of a message is twice as long, as by default. */
 import { BACK_OFF_DEFAULT } from '../../core/groups/group.ts';
 import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';
 import { copiesOf, SECONDS_PER_MONTH } from './volume.ts';
