@@ -46,20 +46,14 @@ const FULL = {
   rounds: 7,
   seconds: 3,
   catchUp: 1_000_000,
-  retention: 10_240,
   history: 10_000_000,
-  backlog: 1_000_000,
-  groups: 10_000,
 };
 const QUICK = {
   runs: 1,
   rounds: 1,
   seconds: 1,
   catchUp: 100_000,
-  retention: 640,
   history: 500_000,
-  backlog: 50_000,
-  groups: 1_000,
 };
 /** One publish takes 70 ms, so a shorter run has too few samples for a 99th percentile. */
 const SIMULATED = { seed: SIMULATED_SEED, scale: 1, seconds: 15, warmUp: 300 };

@@ -17,7 +17,6 @@ export interface Contender {
   /** What an acknowledgement guarantees. Only contenders that sync before it are comparable. */
   readonly durability: string;
   readonly pid: number;
-
   readonly port?: number;
   /** `lanes` messages of {@link SMALL_BYTES} in flight at any time. */
   singles(lanes: number): Promise<Lanes>;
@@ -33,8 +32,6 @@ export interface Contender {
   follow(followers: number, heard: (body: string) => void): Promise<Following>;
   /** Publishes to the stream that the followers read. */
   publisher(): Promise<{ send(body: Buffer): Promise<unknown>; close(): Promise<void> | void }>;
-  /** The same with a connection for each follower, if `follow` shares one. */
-  readonly separately?: Pick<Contender, 'follow' | 'publisher'>;
   end(): Promise<void>;
 }
 

@@ -9,20 +9,11 @@ import type { Result } from './results.ts';
 import { describeFailure, type Entry, type RoundOptions, runRounds } from './rounds.ts';
 import { batchesTrial, fillUp } from './rows/batches.ts';
 import { catchUpTrial, jsonParseTrial } from './rows/catch-up.ts';
-import { measureDelayed } from './rows/delayed.ts';
-import { measureFairness } from './rows/fairness.ts';
 import { measureFilteredHistory } from './rows/filtered-history.ts';
-import { measureFilteredReads } from './rows/filtered-reads.ts';
-import { measureGroupGrowth } from './rows/group-growth.ts';
-import { measureGroups } from './rows/groups.ts';
-import { measureIdempotency } from './rows/idempotency.ts';
 import { measureActiveKeyHistory, measureKeyHistory } from './rows/key-history.ts';
 import { latencyTrial } from './rows/latency.ts';
 import { measureProjections } from './rows/projections.ts';
-import { measureReadsBeside } from './rows/reads-beside-publishes.ts';
-import { measureRetention } from './rows/retention.ts';
 import { singlesTrial } from './rows/singles.ts';
-import { measurePasswords, measureTokens } from './rows/tokens.ts';
 import { measureTrace } from './rows/trace.ts';
 
 export interface RunOptions extends RowOptions {
@@ -30,14 +21,8 @@ export interface RunOptions extends RowOptions {
   readonly rounds: number;
   /** The messages that Varve's catch-up reads. Peers read as many as they wrote in the same time. */
   readonly catchUp: number;
-  /** The MiB published to a stream that retains a tenth of it. */
-  readonly retention: number;
   /** The number of messages in the filtered history. */
   readonly history: number;
-  /** The number of groups on one stream. */
-  readonly groups: number;
-  /** The number of delayed messages, and half that of live idempotency keys. */
-  readonly backlog: number;
   /** Words that select the rows to run. Empty for all. */
   readonly only: string;
   tell(result: Result): void;
@@ -95,27 +80,9 @@ function* steps(field: Field, options: RunOptions): Generator<Step | OwnStep | C
   const all = [varve, ...peers];
   yield* all.map((contender) => memoryStep('memory idle', contender));
   yield* publishComparisons(field, options);
-  yield {
-    row: 'single publishes with a token, 64 connections',
-    runOwn: (place) => measureTokens(place, options),
-  };
-  yield {
-    row: 'single publishes with a password, 64 connections',
-    // The ratio of three rounds varies by a third.
-    runOwn: (place) => measurePasswords(place, { runs: options.runs > 1 ? 25 : 1, seconds: 1 }),
-  };
-  yield {
-    row: 'reads of one message beside 64 publishers',
-    contender: varve.name,
-    run: () => measureReadsBeside(varve, varve.port ?? 0, options),
-  };
   yield* bulkComparisons(field, options, '');
   for (const followers of [1, 100]) yield followerComparison(field, followers, options);
   yield* all.map((contender) => memoryStep('memory loaded', contender));
-  yield {
-    row: 'filtered reads, one message of 1 000 matches',
-    runOwn: (place) => measureFilteredReads(place),
-  };
   yield {
     row: `filtered history: 1 000 of ${options.history} messages of 1 KiB, in 100 runs`,
     runOwn: (place) =>
@@ -141,58 +108,6 @@ function* steps(field: Field, options: RunOptions): Generator<Step | OwnStep | C
     row: `trace: one key among ${options.catchUp} packed messages of 256 B`,
     runOwn: (place) => measureTrace({ ...place, messages: options.catchUp }),
   };
-  yield {
-    row: `delayed messages of 256 B, ${options.backlog} held`,
-    runOwn: (place) =>
-      measureDelayed({
-        ...place,
-        seconds: 2 * options.seconds,
-        backlog: options.backlog,
-        progress: options.progress,
-      }),
-  };
-  yield {
-    row: `idempotency keys: 64 publishers of 256 B, ${2 * options.backlog} live keys`,
-    runOwn: (place) =>
-      measureIdempotency({
-        ...place,
-        seconds: options.seconds,
-        keys: 2 * options.backlog,
-        progress: options.progress,
-      }),
-  };
-  yield {
-    row: `groups of one stream, messages of 256 B`,
-    runOwn: (place) =>
-      measureGroups({
-        ...place,
-        seconds: 2 * options.seconds,
-        messages: options.catchUp,
-        groups: options.groups,
-        progress: options.progress,
-      }),
-  };
-  yield {
-    row: 'group growth: idle workers, waiting and dead messages',
-    runOwn: (place) => measureGroupGrowth({ ...place, progress: options.progress }),
-  };
-  yield {
-    row: 'fairness: floods and new keys in one queue',
-    runOwn: (place) => measureFairness({ ...place, progress: options.progress }),
-  };
-  for (const isNoise of [false, true]) {
-    yield {
-      row: `retention: ${options.retention} MiB of ${isNoise ? 'noise' : 'JSON'}, a tenth kept`,
-      runOwn: (place) =>
-        measureRetention({
-          ...place,
-          isNoise,
-          publishedMib: options.retention,
-          keptMib: options.retention / 10,
-          progress: options.progress,
-        }),
-    };
-  }
 }
 
 function entryOf({ name, pid }: Pick<Contender, 'name' | 'pid'>, row: string, open: Entry['open']) {
@@ -257,15 +172,8 @@ function catchUpComparison(
 
 function followerComparison(field: Field, followers: number, options: RunOptions): Comparison {
   const { varve, baselines, peers } = field;
-  const separate = peers
-    .filter(({ separately }) => separately !== undefined && followers > 1)
-    .map(({ name, pid, separately }) => ({
-      name: `${name}, ${followers} connections`,
-      pid,
-      ...separately,
-    }));
   const row = `publish to reader, ${followers} followers, 200/s`;
-  const entries = [baselines.at(-1), varve, ...peers, ...separate]
+  const entries = [baselines.at(-1), varve, ...peers]
     .filter(({ follow }) => follow)
     .map((one) => entryOf(one, row, () => latencyTrial(one, followers)));
   return { entries, ...publishRounds(options) };

@@ -2,9 +2,6 @@
 import { type Contender, Missing } from '../contender.ts';
 import { BASELINE } from '../rounds.ts';
 import { startBare } from './bare.ts';
-import { startDurableStreams } from './durable-streams.ts';
-import { startKafka } from './kafka.ts';
-import { startNats } from './nats.ts';
 import { startRedis } from './redis.ts';
 import { startVarve } from './varve.ts';
 
@@ -27,9 +24,6 @@ export interface Field {
   end(): Promise<void>;
 }
 
-const BINARY_PEERS = { NATS: startNats, Redis: startRedis, Kafka: startKafka };
-const PEERS = { ...BINARY_PEERS, 'Durable Streams': startDurableStreams };
-
 export async function startAll({
   folder,
   withPeers,
@@ -51,16 +45,14 @@ export async function startAll({
       peers.push(started.adopt(other, () => other.end()));
     }
     const missing: { name: string; why: string }[] = [];
-    for (const [name, start] of withPeers
-      ? Object.entries(typeof options.bodies[0] === 'string' ? PEERS : BINARY_PEERS)
-      : []) {
+    if (withPeers) {
       try {
-        const peer = await start(folder, options);
+        const peer = await startRedis(folder, options);
         started.defer(() => peer.end());
         peers.push(peer);
       } catch (error) {
         if (!(error instanceof Missing)) throw error;
-        missing.push({ name, why: error.message });
+        missing.push({ name: 'Redis', why: error.message });
       }
     }
     const place = { folder, baseline, ...options };

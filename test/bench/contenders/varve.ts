@@ -27,7 +27,6 @@ export async function startVarve(
     name,
     durability: 'synced before the answer',
     pid: server.pid,
-    port: server.port,
     singles: (lanes) =>
       openLanes(server, { lanes, messages: 1, request: publish('single', 'text/plain', SMALL) }),
     clientSingles: async (lanes) => {
