@@ -104,7 +104,7 @@ export interface GroupChange extends StateChange {
     readonly epoch: number;
     readonly revision: number;
     readonly hasTarget: boolean;
-    /** For rows that hold retention, in a versioned change: conflicts unless the stream still starts here (PROTOCOL R31). */
+    /** For rows that retention must see: conflicts unless the stream still starts here (PROTOCOL T8, R31). */
     readonly first?: Offset;
   };
   /** Set for a purge, discard or redrive, which must not take effect after a later request (PROTOCOL R33). */

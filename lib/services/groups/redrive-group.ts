@@ -49,8 +49,15 @@ export async function redriveGroup(
     const retained = fromOffset(selection.runs ?? EVERY_OFFSET, loaded.stream.first);
     const left = { ...selection, runs: without(retained, unionOf(done.flat())) };
     const moment = { epoch: loaded.state.epoch, nowMs: components.clock.nowMs() };
-    const { revision, push } = loaded.entry;
-    const revival = { epoch: moment.epoch, revision, hasTarget: push !== undefined };
+    const { revision, push, settings } = loaded.entry;
+    // Retention scans such a group's retries and dead rows in turn, and could miss a row that moves back (PROTOCOL T8).
+    const mustFenceRetention = settings.deadLetter !== undefined && !selection.discards;
+    const revival = {
+      epoch: moment.epoch,
+      revision,
+      hasTarget: push !== undefined,
+      ...(mustFenceRetention && { first: loaded.stream.first }),
+    };
     const plans = plansOf(dead, (some) => planRedrive(some, left, moment));
     for (;;) {
       const plan = await paced(components.clock, nextWithChanges(plans));
@@ -66,7 +73,7 @@ export async function redriveGroup(
       done.push(runs);
       counter.add(countOf(runs));
     }
-    const { ordering, onFailure } = loaded.entry.settings;
+    const { ordering, onFailure } = settings;
     const count = countOf(done.flat());
     const isOutOfOrder = count > 0 && ordering !== 'none' && onFailure !== 'hold';
     return { count, ...(isOutOfOrder && { isOutOfOrder }) };
