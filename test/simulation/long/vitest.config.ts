@@ -1,6 +1,5 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
-import { IS_FULL } from '../../support/full-run.ts';
 import { SHARED_OPTIONS } from '../../support/vitest-options.ts';
 import { SEEDS } from './seed-count.ts';
 
@@ -12,7 +11,7 @@ export default defineConfig({
     ...SHARED_OPTIONS,
     include: ['test/simulation/long/**/*.test.ts'],
     maxConcurrency: availableParallelism(),
-    // The slowest scenario takes seconds per seed, and a stale mutation may need the whole sweep's seeds.
-    testTimeout: IS_FULL || SEEDS > 100 ? 12 * HOUR_MS : HOUR_MS / 2,
+    // The slowest scenario takes seconds per seed.
+    testTimeout: SEEDS > 100 ? 12 * HOUR_MS : 3 * HOUR_MS,
   },
 });

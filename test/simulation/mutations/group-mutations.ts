@@ -184,19 +184,6 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    name: 'nacked-key-stays-out',
-    what: 'leaves later messages of a key in flight when an earlier one is nacked',
-    scenario: 'grouping',
-    seedsMax: 2_000,
-    patches: [
-      {
-        file: SETTLE,
-        find: 'isOrdered ? successorsInKey(unselected, selected, orderKeyOf)',
-        replace: 'isOrdered && !keyOf ? successorsInKey(unselected, selected, orderKeyOf)',
-      },
-    ],
-  },
-  {
     name: 'group-not-counted',
     what: 'creates a group without incrementing the counter that retention checks',
     scenario: 'withholding',

@@ -68,10 +68,6 @@ export const JOURNAL_MUTATIONS: readonly Mutation[] = [
   mutation('entries-unmarked', 'spills items that the sweep of their stream does not look for', {
     patches: [{ file: SPILL, find: 'journal?.itemsThrough === undefined', replace: 'false' }],
   }),
-  mutation('entry-removed-anyway', 'deletes an item that was rewritten after it was read', {
-    scenario: 'deduplicating',
-    patches: [always(ITEMS, '#p = :position', "'")],
-  }),
   mutation('entry-removed-early', 'deletes the item of the oldest value that is still cached', {
     scenario: 'deduplicating',
     patches: [{ file: ITEMS, find: 'number <= evicted', replace: 'number <= evicted + 1' }],

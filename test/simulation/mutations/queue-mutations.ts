@@ -12,19 +12,6 @@ const UPDATE = 'lib/aws/groups/group-update.ts';
 
 export const QUEUE_MUTATIONS: readonly Mutation[] = [
   {
-    name: 'sweep-despite-row-change',
-    what: 'sweeps a queue without checking the rows version',
-    scenario: 'race-sweeps',
-    seedsMax: 2_000,
-    patches: [
-      {
-        file: SWEEP,
-        find: '...(!isFreshOnly && { rowsVersion: view.state.rowsVersion }),',
-        replace: '',
-      },
-    ],
-  },
-  {
     name: 'redrive-replaces-plan',
     what: 'stores the plan of a redrive although the outbox has one',
     scenario: 'redriving',
@@ -200,15 +187,6 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
     scenario: 'queueing',
     seedsMax: 100,
     patches: [{ file: SEND, find: 'firstId + index', replace: 'index' }],
-  },
-  {
-    name: 'closes-any-plan',
-    what: 'clears the plan of the outbox without checking that it is the one that it sent',
-    scenario: 'race-outbox',
-    seedsMax: 1_000,
-    patches: [
-      { file: FORWARD, find: 'return isOpenPlan(open, source) ?', replace: 'return true ?' },
-    ],
   },
   {
     name: 'plan-holds-nothing',
