@@ -6,6 +6,8 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { createAwsStore } from '../../lib/aws/aws-store.ts';
 import { createAwsContext } from '../../lib/aws/create-context.ts';
 import { createAwsAudit } from '../../lib/aws/maintenance/audit-store.ts';
+import { createAdmission } from '../../lib/aws/restore/admit-process.ts';
+import { loadStanding } from '../../lib/aws/restore/table-standing.ts';
 import { UPGRADE_WAIT_MS, upgradeLayout } from '../../lib/aws/shared/table-layout.ts';
 import { openFolder } from '../../lib/embedded/embedded-store.ts';
 import { openFolderAudit } from '../../lib/embedded/maintenance/audit-folder.ts';
@@ -468,6 +470,24 @@ function testFixture(fixture) {
     await listener.close();
   });
 }
+
+test('FD22: a clone keeps its original and its bucket, and refuses that of the original', async () => {
+  const fixture = FIXTURES.find(({ name }) => name === 'aws-layout-12-clone');
+  const aws = await loadAws(fixture);
+  const standing = await loadStanding(aws.table);
+  const clock = { nowMs: () => fixture.nowMs };
+  const admit = (bucket) =>
+    createAdmission({ ...aws, ...clock, clock, name: 'clone', bucket })(standing.item);
+  const clone = { name: 'clone', bucket: 'clone' };
+
+  expect(standing).toMatchObject({
+    binding: clone,
+    repaired: clone,
+    moves: [clone, { name: 'fixture', bucket: 'fixture' }],
+  });
+  await admit('clone');
+  await expect(admit('fixture')).rejects.toThrow('belongs to the bucket clone');
+});
 
 describe('the embedded schema', () => {
   const folders = FIXTURES.filter(({ store }) => store === 'embedded');

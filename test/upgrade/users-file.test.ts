@@ -9,7 +9,15 @@ import { requireTokens } from '../support/tokens.ts';
 import { basic, PASSWORD } from '../support/users.ts';
 import { isUnavailable, unpackRelease } from './released-build.ts';
 
-const RELEASES = ['0df8ad3', '1efb4520', '46778c93', '970bc4ec', '4079eaf0', '4bc39b10'];
+const RELEASES = [
+  '0df8ad3',
+  '1efb4520',
+  '46778c93',
+  '970bc4ec',
+  '4079eaf0',
+  '4bc39b10',
+  'acadaae8',
+];
 
 test.for(IS_SHORT ? RELEASES.slice(0, 1) : RELEASES)(
   'A12: the users file of %s keeps its passwords and scopes',

@@ -2,7 +2,9 @@
  * Runs the server of any checkout, uses every feature it has, and saves what it stored along with
  * its responses to reads. Never overwrite the fixture of a released format.
  *
- *   node test/upgrade/write-fixture.ts CHECKOUT embedded|aws NAME
+ *   node test/upgrade/write-fixture.ts CHECKOUT embedded|aws NAME [CLONE]
+ *
+ * With CLONE, the restored table and its bucket get that name, which fills more of the layout item.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,8 +18,9 @@ import { temporaryFolder } from '../support/temporary-folder.ts';
 import { fixturePath, readFixture, writeFixture } from './fixture-file.ts';
 import { FEATURES, writeEntities, writeExpressHistory, writeHistory } from './workload.ts';
 
-const [checkout, store, name] = argv.slice(2);
-if (name === undefined) throw new Error('usage: write-fixture.ts CHECKOUT embedded|aws NAME');
+const [checkout, store, name, clone] = argv.slice(2);
+if (name === undefined)
+  throw new Error('usage: write-fixture.ts CHECKOUT embedded|aws NAME [CLONE]');
 const [schemaFile] = globSync('lib/embedded/**/schema.ts', { cwd: checkout });
 const schema = await import(pathToFileURL(resolve(checkout, schemaFile)).href);
 const format = schema.FORMAT_VERSION;
@@ -25,11 +28,15 @@ const nowMs = Date.UTC(2026, 11, 1);
 using scratch = temporaryFolder();
 const [folder, awsFile] = [join(scratch.path, 'data'), join(scratch.path, 'aws')];
 const [claims, responses] = [{}, {}];
+let place = 'fixture';
 
+// Maintenance records the names of the original.
+if (clone) await withServer(nowMs - 240_000, '100ms', () => setTimeout(2_000));
 if (format >= 6) await withServer(nowMs - 180_000, '1h', writeExpressHistory);
 await withServer(nowMs - 60_000, '1h', writeHistory);
 if (format >= 15) {
   await withServer(nowMs - 45_000, '1h', writeEntities);
+  place = clone ?? place;
   recordRestore(nowMs - 30_000);
 }
 if (format > 1) await withServer(nowMs, '100ms', waitUntilPacked);
@@ -65,8 +72,8 @@ function environmentAt(atMs) {
     FIXTURE_AWS: awsFile,
     VARVE_STORE: store,
     VARVE_DATA: folder,
-    VARVE_BUCKET: 'fixture',
-    VARVE_TABLE: 'fixture',
+    VARVE_BUCKET: place,
+    VARVE_TABLE: place,
     AWS_REGION: 'us-east-1',
     AWS_EC2_METADATA_DISABLED: 'true',
   };

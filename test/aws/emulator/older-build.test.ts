@@ -13,8 +13,8 @@ import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-/** The last build of the oldest supported layout, and releases 0.2.0 to 0.7.0. A short run keeps the last release. */
-const BUILDS = [
+/** The last build of the oldest supported layout, and releases 0.2.0 to 0.8.0. */
+const RELEASES = [
   { commit: '5953e7a', version: 4 },
   { commit: '0df8ad3d', version: 7 },
   { commit: '1efb4520', version: 8 },
@@ -22,7 +22,10 @@ const BUILDS = [
   { commit: '970bc4ec', version: 10 },
   { commit: '4079eaf0', version: 11 },
   { commit: '4bc39b10', version: 11 },
-].slice(IS_SHORT ? -1 : 0);
+  { commit: 'acadaae8', version: 12 },
+];
+/** A short run keeps the last release that has an upgrade to go through. */
+const BUILDS = IS_SHORT ? [RELEASES.findLast(({ version }) => version < LAYOUT_VERSION)] : RELEASES;
 const MINUTE_MS = 60_000;
 /** More than a group's root holds, so that claims go to lanes. */
 const MEMBERS = 70;
