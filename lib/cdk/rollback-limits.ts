@@ -43,8 +43,8 @@ export function withoutTightening(
   stage: Sections,
   report: KeptReporter,
 ): Changes {
-  const policies = new PolicyRollback(stage, report);
   const resources = [stage, entriesOf(changes)];
+  const policies = new PolicyRollback(stage, resources, report);
   const sections = Object.entries(changes).map(([section, positions]) => {
     const existing = new Map(stage[section]?.map((entry) => [nameOf(entry), entry]));
     const restore = (entry: Fields): Fields | Fields[] => {
@@ -116,17 +116,19 @@ export function mayTighten({ changes }: ImportResult, report: KeptReporter): boo
 /** Restores policies one by one, because each can change which of the others applies to a resource. */
 class PolicyRollback {
   readonly #resources: readonly (readonly [ResourceKind, string])[];
+  readonly #destinations: readonly Sections[];
   readonly #report: KeptReporter;
   readonly #liveMatcher: PolicyMatcher;
   #policies: Sections;
 
-  constructor(stage: Sections, report: KeptReporter) {
+  constructor(stage: Sections, destinations: readonly Sections[], report: KeptReporter) {
     const { streams = [], super_streams: superStreams = [], queues = [] } = stage;
     const names = [...streams.map(({ name }) => `${name}`), ...superStreams.flatMap(partitionsIn)];
     this.#resources = [
       ...names.map((name) => ['streams', name] as const),
       ...queues.map((queue) => [queueKind(queue), `${queue['name']}`] as const),
     ];
+    this.#destinations = destinations;
     this.#report = report;
     this.#liveMatcher = matcherOf(stage);
     this.#policies = stage;
@@ -137,7 +139,7 @@ class PolicyRollback {
     const { name } = entry;
     const all = this.#policies[section] ?? [];
     const live = all.find((one) => one['name'] === name);
-    const kept = live ? tightenedIn('policies', definitionOf(live), definitionOf(entry)) : [];
+    const kept = live ? this.#removingFields(definitionOf(live), definitionOf(entry)) : [];
     const definition = withValuesOf(definitionOf(live ?? {}), kept, definitionOf(entry));
     const restored = kept.length > 0 ? { ...entry, definition } : entry;
     const next = { ...this.#policies, [section]: [...all.filter((one) => one !== live), restored] };
@@ -161,12 +163,19 @@ class PolicyRollback {
     return isStricter ? [...overriding, 'count_deliveries'] : overriding;
   }
 
+  #removingFields(live: Fields, restored: Fields): string[] {
+    return [
+      ...tightenedIn('policies', live, restored),
+      ...misdirectingFields(live, restored, this.#destinations),
+    ];
+  }
+
   /** Another pattern, kind or priority can give a limit to further resources. */
   #tightenedBy(next: Sections): string[] {
     const before = matcherOf(this.#policies);
     const after = matcherOf(next);
     return this.#resources.flatMap((resource) =>
-      tightenedIn('policies', valuesOf(before(...resource)), valuesOf(after(...resource))),
+      this.#removingFields(valuesOf(before(...resource)), valuesOf(after(...resource))),
     );
   }
 }

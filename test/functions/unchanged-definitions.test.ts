@@ -358,6 +358,26 @@ test('CDK3: a rollback that deletes targets keeps their backlog, and changes no 
   expect(restored.queues).toEqual([{ name: 'busy' }, { name: 'idle', expires: '1h' }]);
 });
 
+test('CDK3: a rollback does not return a policy to a dead-letter queue that does not exist', async () => {
+  await using stack = createStack();
+  const of = (key) => ({
+    queues: [{ name: 'q' }, { name: 'dead' }],
+    policies: [
+      {
+        name: 'p',
+        pattern: '^q$',
+        definition: { 'dead-letter-exchange': '', 'dead-letter-routing-key': key },
+      },
+    ],
+  });
+  await stack.create(of('daed'));
+
+  await rolledBack(stack, of('daed'), of('dead'));
+
+  const { effective_settings } = (await stack.api.call('GET /v1/queues/q')).json();
+  expect(effective_settings.dead_letter_routing_key.value).toBe('dead');
+});
+
 test.for(['policies', 'operator_policies'])(
   'CDK3: a rollback of %s restores only what removes no message',
   async (section) => {
