@@ -85,18 +85,22 @@ function hasDestination(entry: Fields, resources: readonly Sections[]): boolean 
 
 /**
  * A push target suspends `expires` and `inactive_after`, and retains retries. Before a rollback deletes it, this gives
- * the messages that wait the same protection by settings, and returns their names.
+ * the messages that wait the same protection by settings, and returns their names. A source that was declared without
+ * a target keeps its idle limit: its workers return, may declare that limit, and have all of it again (SPEC PU2).
  */
-export async function protectBacklog(source: Group | Queue): Promise<string[]> {
+export async function protectBacklog(
+  source: Group | Queue,
+  { isNew }: { readonly isNew: boolean },
+): Promise<string[]> {
   const described = await source.describe();
   const settings = withImplied(asFields(described.settings));
   const change: Record<string, unknown> = {};
   if ('lag' in described) {
     const started = described.ready + described.deferred + described.inflight;
     if (started > 0 && !settings['retain_retries']) change['retain_retries'] = true;
-    if (started + described.lag.messages > 0 && settings['inactive_after'])
+    if (isNew && started + described.lag.messages > 0 && settings['inactive_after'])
       change['inactive_after'] = null;
-  } else if (described.depth > 0 && settings['expires']) change['expires'] = null;
+  } else if (isNew && described.depth > 0 && settings['expires']) change['expires'] = null;
   const fields = Object.keys(change);
   if (fields.length > 0) await source.update(change);
   return fields;

@@ -352,7 +352,7 @@ test('CDK3: a rollback that deletes targets keeps their backlog, and changes no 
     await stack.api.call(`POST /v1/${path}/messages`, { body: { messages: [{ text: 'a' }] } });
   await nack(stack.api, await receive(stack.api));
 
-  const { restored } = await rolledBack(stack, of(), of({ function: 'f' }));
+  const { restored } = await rolledBack(stack, {}, of({ function: 'f' }));
 
   expect(restored.groups).toEqual([{ stream: 's', name: 'g', retain_retries: true }]);
   expect(restored.queues).toEqual([{ name: 'busy' }, { name: 'idle', expires: '1h' }]);
@@ -376,6 +376,26 @@ test('CDK3: a rollback does not return a policy to a dead-letter queue that does
 
   const { effective_settings } = (await stack.api.call('GET /v1/queues/q')).json();
   expect(effective_settings.dead_letter_routing_key.value).toBe('dead');
+});
+
+test('CDK3: the workers that a rollback brings back can declare their queue and group', async () => {
+  await using stack = createStack();
+  const of = (push) => ({
+    streams: [{ name: 's' }],
+    groups: ['g', 'h'].map((name) => ({ stream: 's', name, inactive_after: '1h', push })),
+    queues: [{ name: 'q', expires: '1h', push }],
+  });
+  await stack.create(of());
+  for (const path of ['streams/s', 'queues/q'])
+    await stack.api.call(`POST /v1/${path}/messages`, { body: { messages: [{ text: 'a' }] } });
+  await nack(stack.api, await receive(stack.api));
+
+  await rolledBack(stack, of(), of({ function: 'f' }));
+
+  const declare = async (path, body) => (await stack.api.call(`PUT /v1/${path}`, { body })).status;
+  expect(await declare('queues/q', { expires: '1h' })).toBe(200);
+  expect(await declare('streams/s/groups/h', { inactive_after: '1h' })).toBe(200);
+  expect(logged('rollback_kept')).toMatchObject([{ name: 'g', fields: ['retain_retries'] }]);
 });
 
 test.for(['policies', 'operator_policies'])(
