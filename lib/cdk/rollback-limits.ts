@@ -1,6 +1,6 @@
 /** Keeps a rollback from tightening a setting that removes messages, because nobody chose to remove them (SPEC CDK3). */
 
-import type { Group, ImportResult, Queue } from '../client/connect.ts';
+import type { Client, Group, GroupDescription, ImportResult, Queue } from '../client/connect.ts';
 import { DEAD_LETTER_FIELDS, isDefaultExchange } from '../core/dead-letters/target.ts';
 import { GROUP_FIELDS } from '../core/groups/parse-group.ts';
 import { STREAM_FIELDS } from '../core/log/settings.ts';
@@ -87,23 +87,42 @@ function hasDestination(entry: Fields, resources: readonly Sections[]): boolean 
  * A push target suspends `expires` and `inactive_after`, and retains retries. Before a rollback deletes it, this gives
  * the messages that wait the same protection by settings, and returns their names. A source that was declared without
  * a target keeps its idle limit: its workers return, may declare that limit, and have all of it again (SPEC PU2).
+ * The names include `push` if the target must stay, because a policy sets `expires`.
  */
 export async function protectBacklog(
   source: Group | Queue,
-  { isNew }: { readonly isNew: boolean },
+  { isNew, delayed }: { readonly isNew: boolean; readonly delayed: Client['delayed'] },
 ): Promise<string[]> {
   const described = await source.describe();
+  if ('lag' in described) {
+    const change = protectingSettings(described, isNew);
+    const fields = Object.keys(change);
+    if (fields.length > 0) await source.update(change);
+    return fields;
+  }
+  if (!isNew || !canExpire(described)) return [];
+  if (described.depth === 0) {
+    const { count, complete } = await delayed.look({ queue: described.name });
+    if (count === 0 && complete) return [];
+  }
+  const change: Record<string, unknown> = { expires: null };
+  const updated = await source.update(change);
+  return canExpire(updated) ? ['expires', 'push'] : ['expires'];
+}
+
+function protectingSettings(described: GroupDescription, isNew: boolean): Fields {
   const settings = withImplied(asFields(described.settings));
   const change: Record<string, unknown> = {};
-  if ('lag' in described) {
-    const started = described.ready + described.deferred + described.inflight;
-    if (started > 0 && !settings['retain_retries']) change['retain_retries'] = true;
-    if (isNew && started + described.lag.messages > 0 && settings['inactive_after'])
-      change['inactive_after'] = null;
-  } else if (isNew && described.depth > 0 && settings['expires']) change['expires'] = null;
-  const fields = Object.keys(change);
-  if (fields.length > 0) await source.update(change);
-  return fields;
+  const started = described.ready + described.deferred + described.inflight;
+  if (started > 0 && !settings['retain_retries']) change['retain_retries'] = true;
+  if (isNew && started + described.lag.messages > 0 && settings['inactive_after'])
+    change['inactive_after'] = null;
+  return change;
+}
+
+function canExpire(queue: object): boolean {
+  const { expires } = asFields(asFields(queue)['effective_settings']);
+  return Boolean(asFields(expires)['value']);
 }
 
 /** For a broker's export, whose entries only a dry run translates. Any change of a policy may tighten its resources. */
