@@ -285,3 +285,15 @@ test.for([
   expect(err).toMatch(new RegExp(`row 4: .*2 delayed.*may have wrong dates.*cancel.*${remedy}`));
   expect(err).not.toContain('same input');
 });
+
+test('L33: a file that cannot be checked to its end sends nothing', async () => {
+  const { sizes, publish } = start();
+  using folder = temporaryFolder();
+  const file = `${folder.path}/mail.csv`;
+  writeFileSync(file, 'id,at\n1,1/2/30 9:00\n2,stray,1/2/30 9:00\n3,1/13/30 9:00\n');
+
+  const { err } = await publish(`${KEYED_CSV} --file ${file} --date-order dmy`);
+
+  expect(err).toContain('row 3: 3 values, but 2 columns');
+  expect(sizes).toEqual([]);
+});

@@ -278,9 +278,6 @@ async function checkDateOrder(context: Context, options: Options): Promise<void>
     for await (const chunk of input.bodies) {
       for (const record of chunk) checkRowOrder(record, ++number, options);
     }
-  } catch (error) {
-    // The upload reports any other fault when it gets there.
-    if (contradictsOrder(error) || asFields(error)['name'] === 'AbortError') throw error;
   } finally {
     input.close?.();
   }
@@ -290,6 +287,7 @@ function checkRowOrder(record: Buffer, number: number, options: Options): void {
   try {
     deliverAtOf(contentOf(withoutBom(record), options.format).body, options);
   } catch (cause) {
+    // The upload reports any other fault when it gets there.
     if (contradictsOrder(cause)) throw new LineError(number, { cause });
   }
 }
