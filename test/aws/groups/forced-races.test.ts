@@ -115,7 +115,7 @@ test('DL6: a stalled forwarder does not close the plan that followed its own', a
   expect(await dead.peek()).toHaveLength(2);
 });
 
-test('R23: a message expires although a sweep missed its row, which an ack was moving', async () => {
+test('Q6: a message expires although a sweep missed its row, which an ack was moving', async () => {
   const { api, open } = setUp();
   const queue = await newQueue(api, 'q');
   await queue.publish('acked', expiring('held', 10_000), expiring('due', 5_000));

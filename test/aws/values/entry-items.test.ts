@@ -15,7 +15,7 @@ const entry = (value, number) => ({
   expiresMs: NEVER_MS,
 });
 
-test('R17: of two evicted values, the one that is recorded again after the scan stays', async () => {
+test('M3: of two evicted values, the one that is recorded again after the scan stays', async () => {
   const table = createMemoryTable();
   const evicted = [entry('c', 1), entry('d', 2)];
   const added = [entry('a', 3), entry('b', 4)];
