@@ -11,6 +11,7 @@ import { StoreError } from '../../../lib/ports/store-error.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
+import { deployedFunction } from '../../bench/simulated-aws/deployment.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
@@ -54,6 +55,22 @@ test('T19: a queue uses the table from its 49th message, until it pauses for ten
   await maintainAfter(601_000);
   expect([await publish(3), await publish(1)]).toEqual([0, 1]);
 });
+
+test('T19: on a provisioned table, a queue needs 48 commits within a minute, and no pause', async () => {
+  const isProvisioned = true;
+  expect(await publish(60, { isProvisioned, gapMs: 4_000 })).toBe(0);
+  expect(await publish(25, { isProvisioned })).toBe(0);
+  await publish(23, { isProvisioned });
+  expect(await publish(10, { isProvisioned })).toBe(10);
+  expect(await publish(1, { isProvisioned, gapMs: 6_000 })).toBe(0);
+});
+
+test.each(['api', 'assist', 'deliver', 'push'])(
+  'T19: %s is told of a provisioned table',
+  (name) => {
+    expect(deployedFunction(name).environment).toHaveProperty('VARVE_TABLE_WRITE_UNITS');
+  },
+);
 
 async function maintainAfter(ms: number) {
   await store.clock.advance(ms);

@@ -22,6 +22,12 @@ const parse = (flags) => parseWorkload({ ...QUEUES, ...flags });
 const used = (name: string, flags = {}) =>
   varveBill(parse(flags).workload).lines.find(({ label }) => label === name).quantity;
 
+test('T19: on a provisioned table, quiet queues are priced in S3', () => {
+  expect(used('table_write_units', { provisioned: true })).toBe(
+    used('table_write_units', { provisioned: true, 'auto-express': 'false' }),
+  );
+});
+
 test.each(['3', '100%', '-1%', '@30s', '3%@', '3%@soon', '3%@1s@2s'])(
   '--retries %s is refused by name',
   (retries) => {

@@ -32,6 +32,7 @@ export interface AwsLayers {
   readonly layout?: Layout;
   readonly wakeDeliverer?: () => Promise<void>;
   readonly autoExpress?: AutoExpress;
+  readonly isProvisioned?: boolean;
   readonly throttledMs?: () => number;
   readonly memoryMb?: number;
 }
@@ -58,6 +59,7 @@ function openOn(
     ...(layers.wakeDeliverer && { wakeDeliverer: layers.wakeDeliverer }),
     layout: layers.layout,
     autoExpress: layers.autoExpress,
+    isProvisioned: layers.isProvisioned,
     throttledMs: layers.throttledMs,
     memoryMb: layers.memoryMb,
     clock: parts.clock,
