@@ -6,6 +6,7 @@ import { SHARED_OPTIONS } from './test/support/vitest-options.ts';
 const ISOLATED = ['test/functions/**/*.test.ts', 'test/contract/thread-*.test.ts'];
 /** `vi.mock` needs Vite's module runner and a fresh module cache. */
 const MOCKING = [
+  'test/aws/express/quiet-queues.test.ts',
   'test/aws/shared/table-layout.test.ts',
   'test/aws/restore/{take-over,restore-sequences,table-and-bucket}.test.ts',
 ];

@@ -57,12 +57,12 @@ test('T19: a queue uses the table from its 49th message, until it pauses for ten
 });
 
 test('T19: on a provisioned table, a queue needs 48 commits within a minute, and no pause', async () => {
-  const isProvisioned = true;
-  expect(await publish(60, { isProvisioned, gapMs: 4_000 })).toBe(0);
-  expect(await publish(25, { isProvisioned })).toBe(0);
-  await publish(23, { isProvisioned });
-  expect(await publish(10, { isProvisioned })).toBe(10);
-  expect(await publish(1, { isProvisioned, gapMs: 6_000 })).toBe(0);
+  const mayBeProvisioned = true;
+  expect(await publish(60, { mayBeProvisioned, gapMs: 4_000 })).toBe(0);
+  expect(await publish(25, { mayBeProvisioned })).toBe(0);
+  await publish(23, { mayBeProvisioned });
+  expect(await publish(10, { mayBeProvisioned })).toBe(10);
+  expect(await publish(1, { mayBeProvisioned, gapMs: 6_000 })).toBe(0);
 });
 
 test.each(['api', 'assist', 'deliver', 'push'])(

@@ -79,9 +79,12 @@ export class Account {
     await this.serve(stage);
   }
 
-  deploy(table: string, bucket: string, { isFunction = false } = {}) {
+  deploy(table: string, bucket: string, { isFunction = false, ...settings } = {}) {
     const openStore = (_, dependencies) => ({
-      ...openAws({ table, bucket }, { ...dependencies, ...(isFunction && { pauseMsMax: 0 }) }),
+      ...openAws(
+        { table, bucket, ...settings },
+        { ...dependencies, ...(isFunction && { pauseMsMax: 0 }) },
+      ),
       lanes: 'stream',
     });
     return createApi({ store: 'aws', startMs: this.nowMs, openStore });

@@ -49,7 +49,7 @@ const LOG_BYTES = { api: 340, push: 570, deliver: 500, maintain: 450, assist: 45
 const DOLLARS_PER_LOG_BYTE = 0.5 / 2 ** 30;
 
 export async function measureApplication(application: Application, seed: number) {
-  const stage = createLiveStage(seed, { isProvisioned: Boolean(application.writeUnits) });
+  const stage = createLiveStage(seed, { mayBeProvisioned: Boolean(application.writeUnits) });
   const { random } = Math;
   // The client's pauses.
   Math.random = seededRandom(seed + 5);

@@ -32,7 +32,7 @@ export interface AwsLayers {
   readonly layout?: Layout;
   readonly wakeDeliverer?: () => Promise<void>;
   readonly autoExpress?: AutoExpress;
-  readonly isProvisioned?: boolean;
+  readonly mayBeProvisioned?: boolean;
   readonly throttledMs?: () => number;
   readonly memoryMb?: number;
 }
@@ -59,7 +59,7 @@ function openOn(
     ...(layers.wakeDeliverer && { wakeDeliverer: layers.wakeDeliverer }),
     layout: layers.layout,
     autoExpress: layers.autoExpress,
-    isProvisioned: layers.isProvisioned,
+    mayBeProvisioned: layers.mayBeProvisioned,
     throttledMs: layers.throttledMs,
     memoryMb: layers.memoryMb,
     clock: parts.clock,
