@@ -53,7 +53,7 @@ test('IN25: the parameter delay takes words', async ({ api }) => {
     body: 'a',
   });
 
-  expect(response.json().held).toMatchObject([{ due: api.clock.nowMs() + 300_000 }]);
+  expect(response.json().held.map(({ due }) => due - 300_000)).toEqual([api.timeNow()]);
 });
 
 test('IN25 IN26: a file is stored without words, and a second import changes nothing', async ({
@@ -145,7 +145,7 @@ test('IN26: the parameter max_bytes takes a size', async ({ api }) => {
     (await api.call(`GET /v1/streams/s/messages?max_bytes=${size}`)).json();
 
   expect((await read('1kB')).messages).toHaveLength(2);
-  expect((await read('4+MiB')).messages).toHaveLength(3);
+  expect((await read('4%20MiB')).messages).toHaveLength(3);
   expect((await read('5MB')).message).toContain('at most 4194304');
   expect((await read('1.5')).message).toContain('an integer');
 });
