@@ -146,6 +146,7 @@ test('more push memory is advised from the rate that the manual gives for the bu
   const rate = Number(/together get more than (\d+) events/.exec(PAGE)[1]) / 2;
   const flags = { ...PUSH, readers: '2', ...perSecond(rate + 1) };
 
+  expect(PAGE).toContain(`| Pushed events | ${2 * rate} for all targets together.`);
   expect(reportFor(flags)).toContain('set push_memory_mb (--push-memory) to 1024');
   expect(reportFor({ ...flags, ...perSecond(rate) })).toBe('');
   expect(reportFor({ ...flags, 'push-memory': '1024' })).toBe('');
