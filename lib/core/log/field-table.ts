@@ -180,7 +180,8 @@ export function formatValue({ type: { shape } }: Field, value: unknown): Formatt
   return (value ?? null) as FormattedSetting;
 }
 
-function withoutUnset<Values extends Fields>(table: FieldTable, values: Values): Values {
+/** Omits the optional fields that are null. */
+export function withoutUnset<Values extends Fields>(table: FieldTable, values: Values): Values {
   const set = Object.entries(values).filter(
     ([name, value]) => value !== null || !table[name]?.isOptional,
   );

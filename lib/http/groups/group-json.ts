@@ -2,7 +2,8 @@
 
 import type { Principal } from '../../core/access/permission.ts';
 import { explanationOf } from '../../core/groups/failure-reason.ts';
-import { groupFields } from '../../core/groups/parse-group.ts';
+import { GROUP_FIELDS, groupFields } from '../../core/groups/parse-group.ts';
+import { withoutUnset } from '../../core/log/field-table.ts';
 import type { Start } from '../../core/log/position.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ErrorCounts, LetterCounts } from '../../services/groups/count-errors.ts';
@@ -79,5 +80,6 @@ export function serializeErrorCounts(
 
 export function serializeGroupEntry({ name, createdMs, settings }: GroupEntry) {
   const filter = new RawJson(settings.filter.text ?? 'null');
-  return { name, created_at: createdMs, settings: { ...groupFields(settings), filter } };
+  const fields = withoutUnset(GROUP_FIELDS, groupFields(settings));
+  return { name, created_at: createdMs, settings: { ...fields, filter } };
 }

@@ -259,6 +259,15 @@ function testBeside({ commit, version }) {
         );
     });
 
+  if (version >= 12)
+    test('U1: the older build accepts the settings that this one describes', async () => {
+      for (const path of ['streams/echo', 'streams/echo/groups/g', 'queues/echo-q']) {
+        await call(newer, `PUT ${path}`);
+        const { settings } = await call(newer, `GET ${path}`);
+        expect((await call(older, `PUT ${path}`, settings)).settings).toEqual(settings);
+      }
+    });
+
   test('U1: the layout decides on a feature, and a counted drop leaves the group usable', async () => {
     if (lacksFeature)
       await expect(useFeature()).rejects.toThrow(

@@ -23,6 +23,14 @@ test.each(LIMITS)('K1: in a %s, %j turns fairness on, and keeps it on', async (k
   expect(await describe()).not.toHaveProperty('top_keys');
 });
 
+// During an upgrade, a program can send these settings back to a version that refuses the field.
+test.each(['queue', 'group'])('K10: the settings of a %s omit an unset rate', async (kind) => {
+  const { change, describe } = await withTenants({ kind }, RATE);
+  await change({ rate_per_key: null });
+
+  expect((await describe()).settings).not.toHaveProperty('rate_per_key');
+});
+
 test.each([
   ['queue', { max_priority: 3 }],
   ['queue', { single_active_consumer: true }],
