@@ -1,16 +1,15 @@
 /** `varve apply`, `varve export` and `varve policies`. */
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { definitionsJson } from '../../lib/cli/shared/definitions-file.ts';
+import { runningApi } from '../amqp/broker.ts';
 import { runCli } from '../support/cli.ts';
-import { startServerProcess } from '../support/server-process.ts';
-import { temporaryFolder } from '../support/temporary-folder.ts';
+import { listen } from '../support/http/listen.ts';
 
 test('applies YAML as editors save it, and shows the difference', async () => {
-  const folder = temporaryFolder();
-  const server = await startServerProcess({ data: folder.path });
-  onTestFinished(() => server.end().then(() => folder[Symbol.dispose]()));
+  await using server = await listen(runningApi());
+  const env = { VARVE_URL: `http://127.0.0.1:${server.port}` };
   const varve = (command, text = '', encoding = 'utf8') =>
-    runCli(command, { env: { VARVE_URL: server.url }, input: [Buffer.from(text, encoding)] });
+    runCli(command, { env, input: [Buffer.from(text, encoding)] });
   const yaml = (length) =>
     `\ufeffqueues:\r\n  - name: jobs # comment\r\n    max_length: ${length}\r\n`;
 

@@ -1,3 +1,4 @@
+import { throws } from 'node:assert';
 import { readFileSync } from 'node:fs';
 import { crc32, zstdCompressSync } from 'node:zlib';
 import fc from 'fast-check';
@@ -98,7 +99,7 @@ describe('a corrupt chunk', () => {
       for (let change = 1; change <= 0xff; change++) {
         const damaged = chunk.slice();
         damaged[position] = (damaged[position] ?? 0) ^ change;
-        expect(() => decode(damaged), `byte ${position} ^ ${change}`).toThrow(CorruptChunk);
+        throws(() => decode(damaged), CorruptChunk, `byte ${position} ^ ${change}`);
       }
     }
   });

@@ -1,3 +1,4 @@
+import { throws } from 'node:assert';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -40,7 +41,7 @@ describe('frames', () => {
         const ends = frames.map((_, index) => encode(frames.slice(0, index)).length);
         for (let length = 0; length < encoded.length; length++) {
           if (ends.includes(length)) continue;
-          expect(() => decodeFrames(encoded.subarray(0, length))).toThrow(Malformed);
+          throws(() => decodeFrames(encoded.subarray(0, length)), Malformed);
         }
       }),
     );

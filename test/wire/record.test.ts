@@ -1,3 +1,4 @@
+import { throws } from 'node:assert';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -75,9 +76,9 @@ describe('a malformed record', () => {
         const encoded = encodeRecords([record]);
         for (let length = 0; length < encoded.length; length++) {
           const cut = encoded.subarray(0, length);
-          expect(() => decode(cut)).toThrow(Malformed);
-          expect(() => skip(cut)).toThrow(Malformed);
-          expect(() => recordStart(cut, 1)).toThrow(Malformed);
+          throws(() => decode(cut), Malformed);
+          throws(() => skip(cut), Malformed);
+          throws(() => recordStart(cut, 1), Malformed);
         }
       }),
     );

@@ -144,22 +144,6 @@ describe('the newest chunk', () => {
   });
 });
 
-test('O4 O13: every offset resolves exactly, wherever its chunk begins', async ({ api }) => {
-  await createStream(api);
-  for (let first = 0; first < 1_000; first += 32) {
-    await publish(api, numbered(Math.min(32, 1_000 - first), first));
-  }
-  const delivered: unknown[] = [];
-  for (const from of range(0, 1_000)) {
-    const { messages, resolved } = await readPage(api, { from, limit: 1 });
-    delivered.push([resolved.offset, messages]);
-  }
-
-  expect(delivered).toEqual(
-    range(0, 1_000).map((n) => [n, [{ offset: n, timestamp: api.timeNow(), text: `${n}` }]]),
-  );
-});
-
 describe('counting from the end', () => {
   test.for([
     [200, -100, 100],

@@ -3,15 +3,7 @@ import { describe, expect } from 'vitest';
 import type { Api, LocalApi } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
 import { createStream, numbered, publish } from '../../support/publish/publish-steps.ts';
-import {
-  offsetsOf,
-  range,
-  read,
-  readPage,
-  resolve,
-  retained,
-  trim,
-} from '../../support/read/read-steps.ts';
+import { readPage, resolve, retained, trim } from '../../support/read/read-steps.ts';
 
 const localTest = inProcess('its hand on the clock');
 
@@ -188,17 +180,4 @@ localTest('O18 O8: a clock that is set back yields the running maximum', async (
   expect(await startOf(api, 'ts:2026-11-29T10:00:03Z')).toBe(0);
   expect(await startOf(api, 'ts:2026-11-29T10:00:05Z')).toBe(0);
   expect(await startOf(api, 'ts:2026-11-29T10:00:06Z')).toBe(2);
-});
-
-localTest('O8: each of many messages is found by its timestamp', async ({ api }) => {
-  await createStream(api);
-  const times = range(0, 300).map((n) => at('10:00:00') + n * 10);
-  await publishAt(api, ...times);
-
-  for (const [n, time] of times.entries()) {
-    expect(offsetsOf(await readPage(api, { from: `ts:${time - 9}`, limit: 1 }))).toEqual([n]);
-    expect((await read(api, { from: `ts:${time}`, limit: 1 })).json()).toMatchObject({
-      next: n + 1,
-    });
-  }
 });

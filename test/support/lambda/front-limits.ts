@@ -85,7 +85,7 @@ const EMULATOR_LIMITS: readonly FrontLimit[] = [
   { file: 'page-bounds.slow', name: /pages of (?:1|7) /, why: TOO_MANY },
   { file: 'publishers', name: /255 publishers/, why: TOO_MANY },
   { file: 'invalid-reads', why: TOO_MANY },
-  { file: 'start-positions', name: /every offset/, why: TOO_MANY },
+  { file: 'start-positions.slow', name: /every offset/, why: TOO_MANY },
   { file: 'stream-settings', why: TOO_MANY },
   { file: 'strict-requests.slow', why: TOO_MANY },
   { file: 'publishing', name: /concurrent publishers/, why: CONCURRENT },
