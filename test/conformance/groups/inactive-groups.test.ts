@@ -11,7 +11,7 @@ import {
 } from '../../support/groups/group-steps.ts';
 import { groupTest } from '../../support/groups/group-test.ts';
 import { createStream, STREAM } from '../../support/publish/publish-steps.ts';
-import { elapse, newQueue, ok } from '../../support/queues/queue-steps.ts';
+import { elapse, newQueue, ok, withBackOff } from '../../support/queues/queue-steps.ts';
 import { publishEach, range } from '../../support/read/read-steps.ts';
 
 const LEASE_MS = 30_000;
@@ -46,6 +46,29 @@ describe.each(storesOr('aws'))('a group with inactive_after, in %s', (store) => 
     expect(await firstOf(api)).toBe(0);
     await api.clock.advance(1);
     expect(await firstOf(api)).toBe(1);
+  });
+
+  test('T30: stays in use if a receive with a shorter lease follows an extension', async ({
+    api,
+  }) => {
+    await open(api);
+    const { claim } = await receive(api, { max: 1 });
+    await ok(api, `POST ${GROUP}/extend`, { claim, lease: 10 * LEASE_MS });
+    // This receive is planned from a snapshot that precedes the extension.
+    await ack(api, await withBackOff(api, receive(api, { max: 1 })));
+    for (const _ of range(0, 10)) {
+      await elapse(api, LEASE_MS);
+      expect(await firstOf(api)).toBe(0);
+    }
+    await elapse(api, PERIOD_MS);
+    expect(await firstOf(api)).toBe(1);
+  });
+
+  test('T30: is in use while a claim outlasts its member', async ({ api }) => {
+    await open(api);
+    await occupy(api, { claims: 1 });
+    await api.clock.advance(LEASE_MS - 1);
+    expect(await firstOf(api)).toBe(0);
   });
 
   test('T30: is in use while a lease runs in a lane', async ({ api }) => {
