@@ -277,6 +277,22 @@ test('PU29: a writer that has never woken the runner invokes it before its commi
   expect(invokedAt).toEqual([1]);
 });
 
+test("PU29: a writer commits although each invoke's response takes longer than the runner stays", async () => {
+  const stage = await openStage();
+  const invocation = { event: { stream_id: STREAM_ID }, claimingMs: 600_000, abandon: signal };
+  const writer = stage.writer({
+    async invokeRunner() {
+      stage.invokes++;
+      void runInvocation({ components: stage.runner, telemetry: console }, invocation);
+      await stage.store.clock.wait(400, signal);
+    },
+  });
+
+  expect(await stage.publish(writer)).toMatchObject([{ kind: 'stored' }]);
+  expect(stage.invokes).toBe(2);
+  expect(stage.calls).toHaveLength(1);
+});
+
 test('PU29: a burst from many writers invokes the runner at most twice', async () => {
   const stage = await openStage();
   const writers = Array.from({ length: 40 }, () => stage.writer());
