@@ -181,6 +181,22 @@ test('a runner that starts before the commit of its writer looks again sooner th
   expect((await stage.run()).calls.a).toBeLessThan(ROUND_TRIP_MS + 100);
 });
 
+test('a runner that was started for a retry polls at its usual interval during the call', async () => {
+  const stage = await openStage();
+  const { push } = stage.runner;
+  const { survey } = push;
+  // No writer has ended the sleep of such a runner.
+  const surveys = vi
+    .spyOn(push, 'survey')
+    .mockImplementation(async (...args) => ({ ...(await survey(...args)), awaitsAppend: true }));
+  stage.handlerMs = 2_000;
+  await stage.publish();
+
+  const { tookMs } = await stage.run();
+
+  expect(surveys.mock.calls.length).toBeLessThan(tookMs / 100 + 3);
+});
+
 test('a runner stays for its quiet time after an append that it sees', async () => {
   const stage = await openStage();
   await stage.publish();

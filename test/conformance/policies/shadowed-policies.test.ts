@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
+import { ALL_SCOPES, securedApi } from '../../support/http/secured-api.ts';
 
 const DEFAULT = { pattern: '.*', definition: { 'max-age': '7D' } };
 const ORDERS = { pattern: '^orders$', definition: { 'max-age': '1Y' } };
@@ -166,3 +167,15 @@ test.for([
     expect(await set(api, 'second', second)).toEqual(previewed);
   },
 );
+
+test('POL18: the warning of a preview names only a resource that the caller may read', async () => {
+  const { json } = await securedApi();
+  await json(ALL_SCOPES, 'PUT /v1/queues/jobs.secret.eu', {});
+  await json('tag:administrator', 'PUT /v1/policies/safety', SAFETY);
+  const limit = { pattern: 'eu$', definition: { 'max-length': 9 } };
+  const preview = async (scopes) =>
+    JSON.stringify(await json(scopes, 'POST /v1/policies/limit/preview', limit));
+
+  expect(await preview('tag:policymaker read:*/*')).toContain('secret');
+  expect(await preview('tag:policymaker')).not.toContain('secret');
+});
