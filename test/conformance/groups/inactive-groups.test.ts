@@ -119,6 +119,27 @@ describe.each(storesOr('aws'))('a group with inactive_after, in %s', (store) => 
     expect(await firstOf(api)).toBe(1);
   });
 
+  test('T30: is not kept in use by the copying of a dead letter', async ({ api }) => {
+    await newQueue(api, 'dead', { max_length: 0, overflow: 'reject-publish' });
+    await open(api, { dead_letter_queue: 'dead', inactive_after: '2m' });
+    await publishEach(api, 1);
+    await nack(api, await receive(api, { max: 1 }), { terminal: true });
+    await ok(api, 'PATCH /v1/queues/dead', { max_length: 1 });
+    await api.clock.advance(LEASE_MS + 120_000);
+    await withBackOff(api, api.expire());
+    expect(await ok(api, 'GET /v1/queues/dead')).toMatchObject({ ready: 1 });
+    expect(await firstOf(api)).toBe(2);
+  });
+
+  test('T30: is not kept in use by a check that gives a message up', async ({ api }) => {
+    await open(api, { inactive_after: '2m' });
+    await publishEach(api, 1);
+    await nack(api, await receive(api, { max: 1 }));
+    await ok(api, `PATCH ${GROUP}`, { max_attempts: 1 });
+    await elapse(api, LEASE_MS + 120_000);
+    expect(await firstOf(api)).toBe(2);
+  });
+
   test('T30 SS6: is in use in every partition while a lease runs in one', async ({ api }) => {
     const path = '/v1/super-streams/all/groups/g';
     const publish = (partition) =>
