@@ -140,6 +140,27 @@ describe.each(storesOr('aws'))('a group with inactive_after, in %s', (store) => 
     expect(await firstOf(api)).toBe(2);
   });
 
+  test('T30 SS6: stays in use if a receive follows an extension in another partition', async ({
+    api,
+  }) => {
+    const path = '/v1/super-streams/all/groups/g';
+    const publish = (partition) =>
+      ok(api, `POST /v1/streams/all-${partition}/messages`, { messages: [{ text: 'a' }] });
+    await ok(api, 'PUT /v1/super-streams/all', { partitions: 3, ...LIMITED });
+    await ok(api, `PUT ${path}`, IDLE);
+    await publish(1);
+    const { claim } = await receive(api, {}, path);
+    await publish(0);
+    await publish(0);
+    await ack(api, await receive(api, { max: 1 }, path), { path });
+    await ok(api, `POST ${path}/extend`, { claim, lease: 10 * LEASE_MS });
+    await ack(api, await withBackOff(api, receive(api, { max: 1 }, path)), { path });
+    await publish(2);
+    await publish(2);
+    await api.clock.advance(9 * LEASE_MS);
+    expect(await firstOf(api, 'all-2')).toBe(0);
+  });
+
   test('T30 SS6: is in use in every partition while a lease runs in one', async ({ api }) => {
     const path = '/v1/super-streams/all/groups/g';
     const publish = (partition) =>

@@ -11,6 +11,7 @@ import {
   presentMembers,
 } from '../../../core/groups/group-state.ts';
 import { type GroupView, inLane, laneView } from '../../../core/groups/group-view.ts';
+import { withRecentUse } from '../../../core/groups/plan-clock-step.ts';
 import { lanesOfMember } from '../../../core/groups/plan-lanes.ts';
 import { isRegistered, planPresence, presenceLane } from '../../../core/groups/plan-receive.ts';
 import { shortHash } from '../../../core/groups/short-hash.ts';
@@ -169,11 +170,13 @@ export async function renewPresence(
   { first }: PartitionGroups,
   { key, untilMs }: { readonly key: string; readonly untilMs: number },
 ): Promise<void> {
-  const registry = await loadGroup(components, first.reference);
-  const view = await presenceView(components, registry, key);
-  const index = presenceLane(view, { key });
-  const member = memberBy(laneView(view, index).state, key);
-  if (member === undefined || member.untilMs >= untilMs) return;
-  // A conflict means that the member has left.
-  await saveChange(components, registry, inLane(index, { members: [{ ...member, untilMs }] }));
+  await retryGroupUpdate(components, async () => {
+    const registry = await loadGroup(components, first.reference);
+    const view = await presenceView(components, registry, key);
+    const index = presenceLane(view, { key });
+    const member = memberBy(laneView(view, index).state, key);
+    if (member === undefined || member.untilMs >= untilMs) return true;
+    const change = inLane(index, { members: [{ ...member, untilMs }] });
+    return await saveChange(components, registry, withRecentUse(view, change));
+  });
 }
