@@ -1,5 +1,5 @@
 /** `inactive_after` passes a group only when no worker is alive. */
-import { describe, expect } from 'vitest';
+import { describe, expect, vi } from 'vitest';
 import { storesOr } from '../../support/full-run.ts';
 import {
   ack,
@@ -160,6 +160,41 @@ describe.each(storesOr('aws'))('a group with inactive_after, in %s', (store) => 
     await api.clock.advance(9 * LEASE_MS);
     expect(await firstOf(api, 'all-2')).toBe(0);
   });
+
+  test.for([
+    { renewal: 'an early poll', afterMs: LEASE_MS / 3 },
+    { renewal: 'a late poll', afterMs: (2 * LEASE_MS) / 3 },
+    { renewal: 'another extension', afterMs: LEASE_MS / 3, isExtension: true },
+  ])(
+    'T30 SS6: stays in use if a long extension overtakes $renewal',
+    async ({ afterMs, isExtension }, { api }) => {
+      const path = '/v1/super-streams/all/groups/g';
+      const publish = (partition) =>
+        ok(api, `POST /v1/streams/all-${partition}/messages`, { messages: [{ text: 'a' }] });
+      const extend = ({ claim }, lease) => ok(api, `POST ${path}/extend`, { claim, lease });
+      await ok(api, 'PUT /v1/super-streams/all', { partitions: 3, ...LIMITED });
+      await ok(api, `PUT ${path}`, { inactive_after: 4 * LEASE_MS });
+      await publish(1);
+      const long = await receive(api, {}, path);
+      await publish(0);
+      const short = await receive(api, {}, path);
+      await api.clock.advance(afterMs);
+      const { groups } = api.components;
+      vi.spyOn(groups, 'change').mockImplementationOnce(async (...request) => {
+        await extend(long, 10 * LEASE_MS);
+        return await groups.change(...request);
+      });
+
+      await withBackOff(api, isExtension ? extend(short, LEASE_MS) : receive(api, {}, path));
+
+      await publish(2);
+      await publish(2);
+      await api.clock.advance(9 * LEASE_MS);
+      expect(await firstOf(api, 'all-2')).toBe(0);
+      await api.clock.advance(5 * LEASE_MS);
+      expect(await firstOf(api, 'all-2')).toBe(1);
+    },
+  );
 
   test('T30 SS6: is in use in every partition while a lease runs in one', async ({ api }) => {
     const path = '/v1/super-streams/all/groups/g';

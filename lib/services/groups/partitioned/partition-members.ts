@@ -11,9 +11,9 @@ import {
   presentMembers,
 } from '../../../core/groups/group-state.ts';
 import { type GroupView, inLane, laneView } from '../../../core/groups/group-view.ts';
-import { withRecentUse } from '../../../core/groups/plan-clock-step.ts';
 import { lanesOfMember } from '../../../core/groups/plan-lanes.ts';
 import { isRegistered, planPresence, presenceLane } from '../../../core/groups/plan-receive.ts';
+import { withVersionedRenewal } from '../../../core/groups/retention-hold.ts';
 import { shortHash } from '../../../core/groups/short-hash.ts';
 import type { Components } from '../../components.ts';
 import { inWaves } from '../../shared/in-waves.ts';
@@ -88,7 +88,8 @@ function planRenewal(
   const member = memberBy(laneView(view, index).state, key);
   if (member === undefined || member.untilMs - view.nowMs >= leaseMs * SHORT_POLL_PRESENCE)
     return undefined;
-  return inLane(index, { members: [{ ...member, untilMs: view.nowMs + leaseMs }] });
+  const change = inLane(index, { members: [{ ...member, untilMs: view.nowMs + leaseMs }] });
+  return withVersionedRenewal(view, change);
 }
 
 async function presenceView(
@@ -177,6 +178,6 @@ export async function renewPresence(
     const member = memberBy(laneView(view, index).state, key);
     if (member === undefined || member.untilMs >= untilMs) return true;
     const change = inLane(index, { members: [{ ...member, untilMs }] });
-    return await saveChange(components, registry, withRecentUse(view, change));
+    return await saveChange(components, registry, withVersionedRenewal(view, change));
   });
 }
