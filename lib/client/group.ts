@@ -193,8 +193,8 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
   }
 
   /** Counts the dead messages by error type. */
-  errors(options: WaitingOptions = {}): Promise<ErrorCounts> {
-    return this.#resource.at('errors').call('GET', { query: options });
+  errors(options?: WaitingOptions): Promise<ErrorCounts> {
+    return this.#resource.at('errors').call('GET', { query: { waiting: options?.waiting } });
   }
 
   /** Ends the backoff or nack delay of waiting messages, each at most once: all, or the selected ones. They keep their attempts. */

@@ -11,6 +11,16 @@ import { publishEach, range } from '../../support/read/read-steps.ts';
 describe.each(STORES)('a working member, in %s', (store) => {
   const test = groupTest(store);
 
+  test('errors() can be a callback, whatever argument it then gets', async ({ api }) => {
+    await createStream(api);
+    const client = clientOf(api);
+    for (const source of [groupOf(client), client.queue('q')]) {
+      await source.declare({});
+      for (const argument of [null, { created: true }])
+        expect(await source.errors(argument)).toMatchObject({ items: [] });
+    }
+  });
+
   test('S2 S16: settles the previous claim with each receive, and leaves at the end', async ({
     api,
   }) => {
