@@ -300,7 +300,7 @@ def align_queue_settings(case):
         if "delivery_limit" in case.body:
             case.body.pop("max_attempts", None)
         case.body.pop("type", None)
-        if case.method == "PATCH":
+        if case.method != "PUT":
             case.body.pop("max_priority", None)
     align_dead_letters(case.body)
 
@@ -436,9 +436,17 @@ def keep_policy_valid(policy):
             definition[key] = "1h"
 
 
+def operation_of_body(case):
+    """A preview takes the body of the change that it previews."""
+    if not case.path.endswith("/preview"):
+        return case.operation.label
+    path = case.path.removesuffix("/preview")
+    return f"PUT {path}" if path.endswith("{policy}") else f"PATCH {path}"
+
+
 def keep_together(case):
     """What belongs together in a valid request beyond the reach of a schema."""
-    match case.operation.label:
+    match operation_of_body(case):
         case operation if operation in (PUBLISH, ROUTE, ENQUEUE):
             name_publishes_whole(case)
             if operation != PUBLISH and isinstance(case.body, dict):
