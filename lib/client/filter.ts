@@ -8,7 +8,7 @@ import {
 
 /**
  * Comma-separated values, an object of header and geo conditions, or an array of filters (SPEC F1-F3). A list as a
- * header's value means "one of", on servers from 0.5.0 on.
+ * header's value means "one of".
  */
 export type Filter = string | { readonly [name: string]: unknown } | readonly Filter[];
 

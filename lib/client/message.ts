@@ -21,7 +21,7 @@ export class Message<Payload = unknown> {
   readonly offset: number;
   /**
    * What the offset belongs to. It is opaque, differs for each stream or partition, and changes when that is recreated or
-   * restored. Undefined from a server before 0.6.0, which counts as no change.
+   * restored. Undefined counts as no change.
    */
   readonly sourceId?: string | undefined;
   /** When the service accepted the message, in epoch milliseconds. */

@@ -88,7 +88,7 @@ export interface ImportResult {
     readonly dead_left_behind?: number;
   }[];
   readonly unsupported: readonly { readonly path: string; readonly reason: string }[];
-  /** Set by a dry run, unless the service is 0.9.0 or earlier. */
+  /** Set by a dry run. */
   readonly removals?: Removals;
   readonly warnings?: readonly Warning[];
 }

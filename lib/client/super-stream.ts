@@ -70,7 +70,7 @@ export interface KeyReadOptions
   readonly key: string;
 }
 
-/** The readers of one key. They need a server from 0.5.0 on. */
+/** The readers of one key. */
 export interface KeyReaders<Payload = unknown> {
   /** Reads a key's messages from a position to the tail. */
   read(options: KeyReadOptions): Reading<Message<Payload>>;

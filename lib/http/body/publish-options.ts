@@ -53,9 +53,7 @@ export const publishQuerySchema = z.strictObject({
   }),
   idempotency_key: boundedText(IDEMPOTENCY_KEY_BYTES_MAX)
     .optional()
-    .describe(
-      'Identifies the whole request, like the header `Varve-Idempotency-Key`. A server before 0.4.0 refuses this parameter, but ignores the header.',
-    ),
+    .describe('Identifies the whole request, like the header `Varve-Idempotency-Key`.'),
   key: z.string().optional().describe('The key of every message, in formats without a key field.'),
   routing_key: z
     .string()
