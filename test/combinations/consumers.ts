@@ -115,7 +115,7 @@ function consumeByHttp(context: Context) {
 }
 
 async function handleClaim(context: Context, { claim, deadline, messages }) {
-  const { server, kind, path } = context;
+  const { server, ledger, kind, path } = context;
   const requests = {
     ack: ['ack'],
     fail: ['nack'],
@@ -135,6 +135,7 @@ async function handleClaim(context: Context, { claim, deadline, messages }) {
   for (const [at, verdict] of verdicts.entries()) {
     const leaseMs = verdict === 'abandon' ? deadline - server.clock.nowMs() : 0;
     settle(context, ids[at], { verdict, leaseMs });
+    if (verdict === 'ack') ledger.unconfirmedAcks.add(ids[at]);
   }
   for (const [at, verdict] of verdicts.entries()) {
     if (verdict === 'abandon') continue;
@@ -142,6 +143,7 @@ async function handleClaim(context: Context, { claim, deadline, messages }) {
     const body = { claim, offsets: [messages[at].offset], ...fields };
     const { status, text } = await server.call(`POST ${path}/${action}`, { body });
     assert(status === 200 || (status === 409 && verdict === 'return'), text);
+    if (verdict === 'ack') ledger.unconfirmedAcks.delete(ids[at]);
   }
 }
 

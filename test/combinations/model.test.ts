@@ -13,9 +13,10 @@ const RARE = [
   '2-group-5-embedded',
   // The claim of a single active push expires.
   '7-group-4-aws',
-  // A full queue gets a publish before the ack of an AMQP consumer, or of a push call, is written.
+  // A full queue gets a publish before the ack of an AMQP consumer, a push call or an HTTP worker is written.
   '2-queue-14-aws',
   '13-queue-8-aws',
+  '16-queue-8-aws',
   // Stream order becomes key order during a push call that fails.
   '10-group-7-embedded',
   // A filter excludes a message that waits behind a held key.
