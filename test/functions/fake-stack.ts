@@ -10,8 +10,8 @@ const AWS = 'http://127.0.0.1:1';
 export const UPDATED = '2026-01-31T09:00:00Z';
 const later = timers.setTimeout;
 
-export function createStack(properties = {}) {
-  const api = createApi();
+export function createStack(properties = {}, apiOptions = {}) {
+  const api = createApi(apiOptions);
   const app = createFetchApp(api.http);
   const aws = { status: '', isProtected: false, isApiGone: false, lostResponses: 0, response: {} };
   for (const name of ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY', 'REGION'])
