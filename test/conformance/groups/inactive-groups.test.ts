@@ -16,6 +16,8 @@ import { publishEach, range } from '../../support/read/read-steps.ts';
 
 const LEASE_MS = 30_000;
 const PERIOD_MS = 2_000;
+/** How much longer a lease can count in the other partitions of a super stream. */
+const SLACK_MS = 30_000;
 const IDLE = { inactive_after: PERIOD_MS };
 const LIMITED = { max_length: 1, segment_max_bytes: 1 };
 
@@ -23,6 +25,32 @@ const LIMITED = { max_length: 1, segment_max_bytes: 1 };
 async function firstOf({ components: { log }, clock }, stream = 's') {
   await log.retain((await log.tail(stream)).streamId, clock.nowMs());
   return (await log.tail(stream)).first;
+}
+
+/** A group on three partitions, which is passed four leases after its last use. */
+async function openSuperGroup(api) {
+  const path = '/v1/super-streams/all/groups/g';
+  await ok(api, 'PUT /v1/super-streams/all', { partitions: 3, ...LIMITED });
+  await ok(api, `PUT ${path}`, { inactive_after: 4 * LEASE_MS });
+  return {
+    path,
+    publish: (partition, count = 1) =>
+      ok(api, `POST /v1/streams/all-${partition}/messages`, {
+        messages: range(0, count).map(() => ({ text: 'a' })),
+      }),
+    extend: ({ claim }, lease) => ok(api, `POST ${path}/extend`, { claim, lease }),
+  };
+}
+
+/** Judges by the last partition, which has no claim of its own. */
+async function expectUseForTenLeases(api, publish) {
+  await publish(2);
+  await publish(2);
+  for (const _ of range(0, 9)) await elapse(api, LEASE_MS);
+  expect(await firstOf(api, 'all-2')).toBe(0);
+  for (const _ of range(0, 5)) await elapse(api, LEASE_MS);
+  await elapse(api, SLACK_MS);
+  expect(await firstOf(api, 'all-2')).toBe(1);
 }
 
 describe.each(storesOr('aws'))('a group with inactive_after, in %s', (store) => {
@@ -161,19 +189,20 @@ describe.each(storesOr('aws'))('a group with inactive_after, in %s', (store) => 
     expect(await firstOf(api, 'all-2')).toBe(0);
   });
 
-  test.for([
-    { renewal: 'an early poll', afterMs: LEASE_MS / 3 },
-    { renewal: 'a late poll', afterMs: (2 * LEASE_MS) / 3 },
-    { renewal: 'another extension', afterMs: LEASE_MS / 3, isExtension: true },
-  ])(
-    'T30 SS6: stays in use if a long extension overtakes $renewal',
-    async ({ afterMs, isExtension }, { api }) => {
-      const path = '/v1/super-streams/all/groups/g';
-      const publish = (partition) =>
-        ok(api, `POST /v1/streams/all-${partition}/messages`, { messages: [{ text: 'a' }] });
-      const extend = ({ claim }, lease) => ok(api, `POST ${path}/extend`, { claim, lease });
-      await ok(api, 'PUT /v1/super-streams/all', { partitions: 3, ...LIMITED });
-      await ok(api, `PUT ${path}`, { inactive_after: 4 * LEASE_MS });
+  test.for(
+    [
+      { renewal: 'an early poll', afterMs: LEASE_MS / 3 },
+      { renewal: 'a late poll', afterMs: (2 * LEASE_MS) / 3 },
+      { renewal: 'another extension', afterMs: LEASE_MS / 3, isExtension: true },
+    ].flatMap((race) => [
+      { ...race, place: 'the root', members: 0 },
+      { ...race, place: 'a lane', members: 64 },
+    ]),
+  )(
+    'T30 SS6: stays in use if a long extension overtakes $renewal in $place',
+    async ({ afterMs, isExtension, members }, { api }) => {
+      const { path, publish, extend } = await openSuperGroup(api);
+      await occupy(api, { stream: 'all-0', members });
       await publish(1);
       const long = await receive(api, {}, path);
       await publish(0);
@@ -187,11 +216,52 @@ describe.each(storesOr('aws'))('a group with inactive_after, in %s', (store) => 
 
       await withBackOff(api, isExtension ? extend(short, LEASE_MS) : receive(api, {}, path));
 
+      await expectUseForTenLeases(api, publish);
+    },
+  );
+
+  test('T30 SS6: stays in use if a member with a long extension moves to a lane', async ({
+    api,
+  }) => {
+    const { path, publish, extend } = await openSuperGroup(api);
+    await publish(1);
+    await extend(await receive(api, {}, path), 10 * LEASE_MS);
+    await publish(0, 64);
+    const { groups } = api.components;
+    const { change } = groups;
+    // A receive moves to a lane once it has repeatedly lost the race for the root.
+    vi.spyOn(groups, 'change').mockImplementation(async (entry, planned, ...rest) =>
+      planned.claims?.length
+        ? { kind: 'conflict' }
+        : await change.call(groups, entry, planned, ...rest),
+    );
+
+    const moved = await withBackOff(api, receive(api, { max: 1 }, path));
+
+    vi.mocked(groups.change).mockRestore();
+    expect(moved.claim).toMatch(/-[0-9]{14,}$/);
+    await expectUseForTenLeases(api, publish);
+  });
+
+  test.for([
+    { poll: 'a long poll', afterMs: 4 * LEASE_MS, fields: { wait: '1s' } },
+    { poll: 'a short poll', afterMs: LEASE_MS / 2, fields: {} },
+  ])(
+    'T30 SS6: is in use until the end of a claim by $poll that did not renew its member',
+    async ({ afterMs, fields }, { api }) => {
+      const { path, publish } = await openSuperGroup(api);
+      const lease = 10 * LEASE_MS;
+      await publish(1);
+      await ack(api, await receive(api, { lease }, path), { path });
+      await api.clock.advance(afterMs);
+      await publish(1);
+      await receive(api, { lease, ...fields }, path);
       await publish(2);
       await publish(2);
-      await api.clock.advance(9 * LEASE_MS);
+
+      await api.clock.advance(lease + 4 * LEASE_MS - 1);
       expect(await firstOf(api, 'all-2')).toBe(0);
-      await api.clock.advance(5 * LEASE_MS);
+      await api.clock.advance(SLACK_MS + 1);
       expect(await firstOf(api, 'all-2')).toBe(1);
     },
   );
@@ -212,7 +282,7 @@ describe.each(storesOr('aws'))('a group with inactive_after, in %s', (store) => 
       await ok(api, `POST ${path}/extend`, { claim: claim.claim });
     }
     await ack(api, claim, { path });
-    await api.clock.advance(LEASE_MS + PERIOD_MS);
+    await api.clock.advance(LEASE_MS + SLACK_MS + PERIOD_MS);
     expect(await firstOf(api, 'all-2')).toBe(1);
   });
 
