@@ -10,10 +10,10 @@ import { type Changes, entriesOf, type Fields, nameOf, type Sections } from './d
 /** Once this layout is writable, every process of 0.9.0 has stopped. */
 const LAYOUT_WITHOUT_0_9 = 13;
 
-/** Whether 0.9.0 or an earlier version serves the stage, or can still use its table. */
+/** Whether 0.9.0 or an earlier version serves the stage, or can still use its table. True if that is unknown. */
 export async function needsRetainRetries(varve: Client): Promise<boolean> {
-  const { store, layout } = await varve.service.overview();
-  return store === 'aws' && (layout?.writable ?? 0) < LAYOUT_WITHOUT_0_9;
+  const overview = await varve.service.overview().catch(() => undefined);
+  return overview?.store !== 'embedded' && (overview?.layout?.writable ?? 0) < LAYOUT_WITHOUT_0_9;
 }
 
 /** Call before deleting the group's target. Returns the value that it replaced, if any. */

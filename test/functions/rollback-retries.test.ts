@@ -5,6 +5,7 @@ import { createStack, logged, rolledBack } from './fake-stack.ts';
 
 const PUSH = { push: { function: 'f' } };
 const STREAM_ORDER = { ordering: 'stream' };
+const PROTECTED = { retain_retries: true };
 
 const documentOf = (fields) => ({
   streams: [{ name: 's' }],
@@ -19,9 +20,20 @@ function stackAt(writable, version = writable) {
   return createStack({}, { store: 'aws', layout });
 }
 
-async function failOneMessage({ api }) {
+async function claimOneMessage({ api }) {
   await api.call('POST /v1/streams/s/messages', { body: { messages: [{ text: 'a' }] } });
-  await nack(api, await receive(api));
+  return await receive(api);
+}
+
+async function failOneMessage(stack, fields = {}) {
+  await nack(stack.api, await claimOneMessage(stack), fields);
+}
+
+function failRequests(isFailing) {
+  const send = fetch;
+  vi.stubGlobal('fetch', async (url, init) =>
+    isFailing(url, init) ? new Response('', { status: 500 }) : send(url, init),
+  );
 }
 
 test.for(
@@ -29,8 +41,8 @@ test.for(
     { change: 'a target', failed: PUSH },
     { change: 'stream order', failed: STREAM_ORDER },
   ].flatMap((one) => [
-    { ...one, table: 'before its upgrade', layouts: [12], kept: { retain_retries: true } },
-    { ...one, table: 'during its upgrade', layouts: [12, 13], kept: { retain_retries: true } },
+    { ...one, table: 'before its upgrade', layouts: [12], kept: PROTECTED },
+    { ...one, table: 'during its upgrade', layouts: [12, 13], kept: PROTECTED },
     { ...one, table: 'after its upgrade', layouts: [13], kept: {} },
   ]),
 )(
@@ -45,6 +57,47 @@ test.for(
     expect(restored.groups).toEqual(documentOf(kept).groups);
     expect(logged('rollback_kept').flatMap(({ fields }) => fields)).toEqual(Object.keys(kept));
     expect((await stack.api.call('PUT /v1/streams/s/groups/g', { body: {} })).status).toBe(200);
+  },
+);
+
+test.for([
+  { state: 'is in flight', start: claimOneMessage },
+  { state: 'is postponed', start: (stack) => failOneMessage(stack, { delay: '1h' }) },
+])('CDK3: a rollback of a target protects a message that $state', async ({ start }) => {
+  await using stack = stackAt(12);
+  await stack.create(documentOf());
+  await start(stack);
+
+  const { restored } = await rolledBack(stack, documentOf(), documentOf(PUSH));
+
+  expect(restored.groups).toEqual(documentOf(PROTECTED).groups);
+});
+
+test('CDK3: a rollback from a hold to a dead-letter queue protects the retries', async () => {
+  await using stack = stackAt(12);
+  const of = (fields) => ({
+    ...documentOf({ ordering: 'key', ...fields }),
+    queues: [{ name: 'd' }],
+  });
+  const earlier = { dead_letter_exchange: '', dead_letter_routing_key: 'd' };
+  await stack.create(of(earlier));
+
+  const { restored } = await rolledBack(stack, of(earlier), of({ on_failure: 'hold' }));
+
+  expect(restored.groups).toEqual(of({ ...earlier, ...PROTECTED }).groups);
+});
+
+test.for([PUSH, STREAM_ORDER])(
+  'CDK3: a rollback of %j completes and protects the retries if the layout is unknown',
+  async (failed) => {
+    await using stack = stackAt(13);
+    await stack.create(documentOf());
+    await failOneMessage(stack);
+    failRequests((url) => url.endsWith('/overview'));
+
+    const { restored } = await rolledBack(stack, documentOf(), documentOf(failed));
+
+    expect(restored.groups).toEqual(documentOf(PROTECTED).groups);
   },
 );
 
@@ -79,10 +132,7 @@ test('CDK3: a rollback keeps a target if it cannot protect the retries', async (
   await stack.create(documentOf());
   await failOneMessage(stack);
   await stack.update(documentOf(PUSH), documentOf());
-  const send = fetch;
-  vi.stubGlobal('fetch', async (url, init) =>
-    init.method === 'PATCH' ? new Response('', { status: 500 }) : send(url, init),
-  );
+  failRequests((_, { method }) => method === 'PATCH');
 
   expect(await stack.undoUpdate(documentOf(), documentOf(PUSH))).toBe('SUCCESS');
 
