@@ -1,9 +1,10 @@
-/** Puts what a change would remove into words, for the command and the console (SPEC T36, T39). */
+/** Puts what a change would remove into words, for the command and the console (SPEC T36, T39, T52). */
 import type { Removal, Removals } from '../client/connect.ts';
 import { count, plural } from './units.ts';
 
 /** Keeps the lines on one screen, above the question that follows them. */
 const RESOURCES_SHOWN_MAX = 20;
+const LATER = 'would lose no message at once, but the change can remove messages later';
 const UNIT_WORDS: Readonly<Record<string, string>> = {
   Y: 'year',
   M: 'month',
@@ -15,27 +16,35 @@ const UNIT_WORDS: Readonly<Record<string, string>> = {
 };
 
 export function removalNotes(
-  { resources, complete }: Removals,
+  { resources, later = [], complete }: Removals,
   shownMax = RESOURCES_SHOWN_MAX,
 ): readonly string[] {
   const others = resources.slice(shownMax);
   const lost = others.reduce((sum, { messages }) => sum + messages, 0);
+  const laterShown = later.slice(0, Math.max(shownMax - resources.length, 0));
+  const laterOthers = later.length - laterShown.length;
   return [
     ...resources.slice(0, shownMax).map(removalNote),
     ...(others.length > 0
       ? [`${plural(others.length, 'other resource')} would lose about ${plural(lost, 'message')}`]
       : []),
+    ...laterShown.map((one) => `${subjectOf(one)} ${LATER} (${one.settings.join(', ')})`),
+    ...(laterOthers > 0 ? [`${plural(laterOthers, 'other resource')} ${LATER}`] : []),
     ...(complete
       ? []
       : [
-          'the change tightens limits of resources whose messages were not counted, because you may not read them, reading them failed, or counting took too long',
+          'the count is incomplete: the change tightens limits of resources whose messages were not all counted, because you may not read them, reading them failed, or counting took too long',
         ]),
   ];
 }
 
+function subjectOf({ kind, name }: Pick<Removal, 'kind' | 'name'>): string {
+  return `${kind.replace('_', ' ')} ${JSON.stringify(name)}`;
+}
+
 function removalNote(removal: Removal): string {
-  const { kind, name, settings, messages, held, deleted_after: idle } = removal;
-  const subject = `${kind.replace('_', ' ')} ${JSON.stringify(name)}`;
+  const { settings, messages, held, deleted_after: idle } = removal;
+  const subject = subjectOf(removal);
   const cause = `(${settings.join(', ')})`;
   const fate = removal.dead_lettered ? 'dead-letter' : 'lose';
   const atOnce = messages - held;

@@ -57,6 +57,7 @@ const test = base
 
 const SHORTEN = 'queues update q --max-length 1';
 const LOSS = 'queue "q" would lose about 2 messages (max_length)';
+const LATER = 'would lose no message at once, but the change can remove messages later';
 const TOO_OLD = 'the service is too old to count what a change removes';
 const TERMINAL = { isTTY: true, isInputTTY: true };
 const file = (document: object): object => ({ input: [JSON.stringify(document)] });
@@ -184,6 +185,54 @@ describe('without a terminal', () => {
     },
   );
 
+  test('T52: a dry run names what can go later, also in JSON', async ({ varve }) => {
+    const document = file({ queues: [{ name: 'q', message_ttl: '10s' }] });
+    for (const command of [
+      'queues update q --message-ttl 10s',
+      'policies set p ^q message-ttl=10s',
+      'apply -f -',
+    ]) {
+      const { out, err } = await varve(`${command} --dry-run`, document);
+      const json = JSON.parse((await varve(`${command} --dry-run --json`, document)).out);
+
+      expect(out + err).toContain(`queue "q" ${LATER} (message_ttl)`);
+      expect(out).not.toContain('no message would be removed');
+      expect(json).toMatchObject({ removals: { resources: [], later: [{ name: 'q' }] } });
+    }
+  });
+
+  test('T52: a change names 20 resources, the losses first', async ({ varve }) => {
+    const queues = Array.from({ length: 22 }, (_, at) => ({ name: `q${at}` }));
+    await varve('apply -f -', file({ queues }));
+    const lines = (await varve('policies set p ^q max-length=1')).err.trimEnd().split('\n');
+
+    expect(lines).toHaveLength(21);
+    expect(lines.at(0)).toBe(`varve: ${LOSS}`);
+    expect(lines.at(-1)).toBe(`varve: 3 other resources ${LATER}`);
+  });
+
+  test('T53: a dry run promises nothing for a service that only estimates', async ({
+    url,
+    varve,
+  }) => {
+    const older = await withPreviews(url, async (response) =>
+      Response.json({
+        ...((await response.json()) as object),
+        removals: { resources: [], complete: true },
+      }),
+    );
+    for (const command of [SHORTEN, 'apply -f -']) {
+      const { code, out, err } = await varve(
+        `${command} --dry-run --url ${older}`,
+        file({ queues: [] }),
+      );
+
+      expect(code).toBe(0);
+      expect(out + err).toContain('too old to rule out a loss');
+      expect(out).not.toContain('no message would be removed');
+    }
+  });
+
   test('POL18: a dry run names a policy that would lose its keys, and the change does so once', async ({
     varve,
   }) => {
@@ -222,7 +271,7 @@ describe('on a terminal', () => {
     expect(await depth()).toBe(3);
   });
 
-  test('T37: nothing counts down with --yes, or if no message would go', async ({
+  test('T37 T52: nothing counts down with --yes, or if no message would go at once', async ({
     varve,
     depth,
   }) => {
@@ -230,7 +279,7 @@ describe('on a terminal', () => {
 
     expect(await varve('queues update q --max-length 3', stopping)).toMatchObject({
       code: 0,
-      err: '',
+      err: `varve: queue "q" ${LATER} (max_length)\n`,
     });
     expect(await varve(`${SHORTEN} --yes`, stopping)).toMatchObject({
       code: 0,
@@ -360,7 +409,10 @@ describe('ambiguous units', () => {
         expect(await varve(`${command} ${delay}`)).toMatchObject({ code: 0, err: '' });
     }
     for (const age of ['6min', '6M', '6months', '1h30m', '600000ms'])
-      expect(await varve(`streams update s --max-age ${age}`)).toMatchObject({ code: 0, err: '' });
+      expect(await varve(`streams update s --max-age ${age}`)).toMatchObject({
+        code: 0,
+        err: expect.not.stringContaining('means'),
+      });
     expect(await varve('groups create s g --lease 5m --backoff 1m -H max_age=6m')).toMatchObject({
       code: 0,
       err: '',

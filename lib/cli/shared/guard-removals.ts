@@ -1,4 +1,4 @@
-/** Says what a change would remove before a command makes it, and lets the user stop it (SPEC T36, T37). */
+/** Says what a change would remove before a command makes it, and lets the user stop it (SPEC T36, T37, T52, T53). */
 import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
 import type { Client, ImportResult, Preview, Removals } from '../../client/connect.ts';
@@ -35,6 +35,8 @@ interface Update<Settings> extends GuardFlags {
 /** A failed preview must not hold up its command for long. */
 const PREVIEW_ATTEMPTS = 2;
 const TOO_OLD = 'the service is too old to count what a change removes; that needs 0.10.0 or later';
+const ONLY_ESTIMATED =
+  "the service is too old to rule out a loss: it estimates a queue's bytes from a sample, and does not say what can go later; that needs a service newer than 0.10.0";
 
 export function withGuard(command: Command): Command {
   return command
@@ -79,8 +81,13 @@ export async function guardImport(
 /** On standard error, because scripts read the changes that a dry run prints. */
 export function noteDryImport(context: Context, json: string, result: ImportResult): void {
   warnOfImport(context, json, result);
-  const notes = result.removals ? removalNotes(result.removals, Number.POSITIVE_INFINITY) : [];
-  for (const note of notes) context.warn(note);
+  for (const note of result.removals ? dryRunNotes(result.removals) : []) context.warn(note);
+}
+
+/** Empty only if it is certain that no message would go. */
+function dryRunNotes(removals: Removals): readonly string[] {
+  const notes = removalNotes(removals, Number.POSITIVE_INFINITY);
+  return removals.later === undefined ? [...notes, ONLY_ESTIMATED] : notes;
 }
 
 function warnOfImport(context: Context, json: string, planned: ImportResult): void {
@@ -119,7 +126,7 @@ async function announceRemovals(
 
 async function printPreview(context: Context, preview: Preview): Promise<void> {
   if (context.options.json) return await context.print({ dry_run: true, ...preview });
-  const notes = removalNotes(preview.removals, Number.POSITIVE_INFINITY);
+  const notes = dryRunNotes(preview.removals);
   for (const note of notes) await context.print({}, note);
   await context.print(
     {},

@@ -22,7 +22,9 @@ export interface Removal {
 export interface Removals {
   /** The largest loss comes first. */
   readonly resources: readonly Removal[];
-  /** False if a resource whose limits tighten was left out, such as one that the caller may not read. */
+  /** These lose no message at once, but their tighter limits can remove messages later. A service of 0.10.0 omits it. */
+  readonly later?: readonly Pick<Removal, 'kind' | 'name' | 'settings'>[];
+  /** False if more messages may go, because a resource was not counted in full, such as one that the caller may not read. */
   readonly complete: boolean;
 }
 

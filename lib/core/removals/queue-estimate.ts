@@ -1,4 +1,4 @@
-/** Estimates what a change removes from a queue (SPEC T33, T34). */
+/** Estimates what a change removes from a queue, in the order of a sweep (SPEC T33, T34, T50). */
 import { type DeliveryRow, runsOfRows } from '../groups/delivery-row.ts';
 import { isOverLimit } from '../groups/fail-delivery.ts';
 import { allViews, unscannedRuns } from '../groups/group-view.ts';
@@ -7,6 +7,7 @@ import {
   common,
   countOf,
   type OffsetRuns,
+  takeLowest,
   unionOf,
   without,
 } from '../groups/offset-runs.ts';
@@ -16,33 +17,26 @@ import {
   leasedRuns,
   lengthOf,
   type QueueView,
+  readyCount,
 } from '../queues/plan-sweep.ts';
+import { rankOfRow } from '../queues/queue-order.ts';
+import { indexKey, LAST_RANK, sizeKey } from '../queues/queue-state.ts';
 import type { Change, Estimate } from './removal.ts';
 
 /** The two views differ only in their settings. */
 export interface QueueFacts extends Change<QueueView> {
+  /** Not needed if only `max_length` can remove messages. */
   readonly parked: readonly DeliveryRow[];
   /** The messages below this offset have reached the new `message_ttl`. */
   readonly expiredTo: number;
-  /** The mean size of a message, if the queue will limit its bytes. */
-  readonly messageBytes: number;
 }
 
-export function waitingOffsets(view: QueueView, parked: readonly DeliveryRow[]): OffsetRuns {
-  const inRows = runsOfRows([...view.rows, ...parked]);
-  return without(unionOf(inRows, ...allViews(view).map(unscannedRuns)), leasedRuns(view));
-}
-
-export function estimateQueue(facts: QueueFacts): Estimate {
-  const { before, after, parked, expiredTo } = facts;
-  const waiting = waitingOffsets(after, parked);
-  const failed = [...after.rows, ...parked].filter((row) => isOverLimit(row, after.settings));
-  const dead = countOf(
-    unionOf(belowOffset(waiting, expiredTo), common(waiting, runsOfRows(failed))),
-  );
+/** `overBytes` is the number of messages of {@link overflowCandidates} that do not fit in `max_length_bytes`. */
+export function estimateQueue(facts: QueueFacts, overBytes: number): Estimate {
+  const { before, after } = facts;
   const hasRoute = after.settings.deadLetter !== undefined;
   const unsent = before.settings.deadLetter && !hasRoute ? after.state.totals.dead : 0;
-  const atOnce = Math.max(dead, overflowOf(facts)) + unsent;
+  const atOnce = countRemoved(facts, overBytes) + unsent;
   const idleMs = after.rules.expiresMs;
   const fate = hasRoute && atOnce > 0 ? { isDeadLettered: true as const } : {};
   if (idleMs === null || idleMs >= (before.rules.expiresMs ?? Number.POSITIVE_INFINITY))
@@ -52,15 +46,66 @@ export function estimateQueue(facts: QueueFacts): Estimate {
   return { messages, held: messages - atOnce, idleMs, ...fate };
 }
 
-function overflowOf({ after, messageBytes }: QueueFacts): number {
-  const { dropsHead, maxLength, maxBytes } = after.rules;
-  if (!dropsHead) return 0;
-  const fitting = Math.min(
-    maxLength ?? Number.POSITIVE_INFINITY,
-    maxBytes === null || messageBytes === 0
-      ? Number.POSITIVE_INFINITY
-      : Math.floor(maxBytes / messageBytes),
+/** The `max_length_bytes` that may drop messages. Undefined if the queue's own count of its bytes shows that it drops none. */
+export function bytesLimitToCheck(view: QueueView): number | undefined {
+  const { rules, queue, next } = view;
+  if (!rules.dropsHead || rules.maxBytes === null || readyCount(view) <= 0) return undefined;
+  const isCounted =
+    sizeKey(queue.key) === sizeKey(indexKey(rules)) &&
+    queue.indexed >= next &&
+    queue.uncounted.length === 0;
+  return isCounted && queue.bytes <= rules.maxBytes ? undefined : rules.maxBytes;
+}
+
+/** The messages that a length limit can drop, in one set for each priority. The lowest comes first, as it goes first (SPEC Q5). */
+export function overflowCandidates(facts: QueueFacts): readonly OffsetRuns[] {
+  const alive = without(waitingOffsets(facts), deadOffsets(facts));
+  const urgent = [...facts.after.rows, ...facts.parked].filter((row) => rankOfRow(row) < LAST_RANK);
+  const byRank = [...Map.groupBy(urgent, rankOfRow)].sort(([a], [b]) => b - a);
+  return [
+    without(alive, runsOfRows(urgent)),
+    ...byRank.map(([, rows]) => common(alive, runsOfRows(rows))),
+  ];
+}
+
+function waitingOffsets({ after, parked }: QueueFacts): OffsetRuns {
+  const inRows = runsOfRows([...after.rows, ...parked]);
+  return without(unionOf(inRows, ...allViews(after).map(unscannedRuns)), leasedRuns(after));
+}
+
+/** These go before the length limits apply. */
+function deadOffsets(facts: QueueFacts): OffsetRuns {
+  const { after, expiredTo } = facts;
+  const waiting = waitingOffsets(facts);
+  const failed = after.rows.filter((row) => isOverLimit(row, after.settings));
+  return unionOf(belowOffset(waiting, expiredTo), common(waiting, runsOfRows(failed)));
+}
+
+function countRemoved(facts: QueueFacts, overBytes: number): number {
+  const { before, after, parked } = facts;
+  const dead = deadOffsets(facts);
+  const overflow = Math.max(overLength(after) - countOf(dead), overBytes, 0);
+  // A parked message dies of its failures only when its turn comes. Until then it counts towards the length limits.
+  const failed = parked.filter(
+    (row) => isOverLimit(row, after.settings) && !isOverLimit(row, before.settings),
   );
-  const ready = depthOf(after) - countOf(leasedRuns(after));
-  return Math.max(Math.min(lengthOf(after) - fitting, ready), 0);
+  const gone = unionOf(dead, takeInOrder(overflowCandidates(facts), overflow));
+  return countOf(dead) + overflow + countOf(without(runsOfRows(failed), gone));
+}
+
+function overLength(view: QueueView): number {
+  const { dropsHead, maxLength } = view.rules;
+  if (!dropsHead || maxLength === null) return 0;
+  return Math.min(lengthOf(view) - maxLength, readyCount(view));
+}
+
+function takeInOrder(sets: readonly OffsetRuns[], max: number): OffsetRuns {
+  const taken: OffsetRuns[] = [];
+  let left = max;
+  for (const set of sets) {
+    const some = takeLowest(set, left);
+    taken.push(some);
+    left -= countOf(some);
+  }
+  return unionOf(...taken);
 }

@@ -18,6 +18,8 @@ export interface Estimate {
   readonly idleMs?: number;
   /** The messages that go at once become dead letters. */
   readonly isDeadLettered?: true;
+  /** Not every message was counted, so more may go. */
+  readonly isPartial?: true;
 }
 
 /** A group whose `inactive_after` is lowered to `idleMs`. */
@@ -36,11 +38,14 @@ export interface Removal extends Estimate {
 
 /** For a stream or a queue. Compares the settings in force, so a limit that a lower one overrides does not count. */
 export function tightenedSettings({ before, after }: Change<StreamSettings>): readonly string[] {
-  if (before.queue && after.queue)
+  if (before.queue && after.queue) {
+    const to = effectiveQueueSettings(after.queue);
     return tightenedFields(QUEUE_FIELDS, {
       from: effectiveQueueSettings(before.queue),
-      to: effectiveQueueSettings(after.queue),
+      // The length limits of a queue that rejects publishes never remove a message (SPEC Q5).
+      to: to.overflow === 'drop-head' ? to : { ...to, max_length: null, max_length_bytes: null },
     });
+  }
   return tightenedFields(STREAM_FIELDS, {
     from: { ...effectiveSettings(before) },
     to: { ...effectiveSettings(after) },
@@ -71,9 +76,11 @@ export function totalRemovals(removals: readonly Removal[]): readonly Removal[] 
   const totals = new Map<string, Removal>();
   for (const one of removals) {
     const key = `${one.kind} ${one.name}`;
-    const { messages = 0, held = 0, settings = [], idleGroups = [] } = totals.get(key) ?? {};
+    const total = totals.get(key);
+    const { messages = 0, held = 0, settings = [], idleGroups = [] } = total ?? {};
     const byName = new Map([...idleGroups, ...one.idleGroups].map((group) => [group.name, group]));
     totals.set(key, {
+      ...total,
       ...one,
       messages: messages + one.messages,
       held: held + one.held,

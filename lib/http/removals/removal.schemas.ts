@@ -5,17 +5,21 @@ import type { Removals } from '../../services/removals/estimate-removals.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import { warningList } from '../shared/warnings.ts';
 
+const tightenedResource = lazy(() => ({
+  kind: z.enum(['stream', 'super_stream', 'queue']),
+  name: z.string(),
+  settings: z
+    .array(z.string())
+    .describe('The settings that tighten, including those of its groups.'),
+}));
+
 export const removals = lazy(() =>
   z
     .object({
       resources: z
         .array(
           z.object({
-            kind: z.enum(['stream', 'super_stream', 'queue']),
-            name: z.string(),
-            settings: z
-              .array(z.string())
-              .describe('The settings that tighten, including those of its groups.'),
+            ...tightenedResource(),
             messages: z.int().describe('An estimate of the messages that the change removes.'),
             held: z
               .int()
@@ -39,10 +43,15 @@ export const removals = lazy(() =>
           }),
         )
         .describe('The resources that would lose messages, with the largest loss first.'),
+      later: z
+        .array(z.object(tightenedResource()))
+        .describe(
+          'The resources that would lose no message at once, but whose tighter limits can remove messages later.',
+        ),
       complete: z
         .boolean()
         .describe(
-          'False if a resource whose limits tighten was left out, because the caller may not read it, reading it failed, or time ran out.',
+          'False if a resource whose limits tighten was not counted in full, because the caller may not read it, reading it failed, or it has too much to count in time. More messages may then go than `resources` says.',
         ),
     })
     .meta({ id: 'Removals', description: 'The messages that a change of settings would remove.' }),
@@ -54,7 +63,11 @@ export const preview = lazy(() =>
     .meta({ id: 'Preview', description: 'The effect of a change that was not made.' }),
 );
 
-export function serializeRemovals({ resources, isComplete }: Removals): Json<typeof removals> {
+export function serializeRemovals({
+  resources,
+  later,
+  isComplete,
+}: Removals): Json<typeof removals> {
   return {
     resources: resources.map(
       ({ kind, name, settings, messages, held, idleMs, idleGroups, isDeadLettered }) => ({
@@ -73,6 +86,7 @@ export function serializeRemovals({ resources, isComplete }: Removals): Json<typ
         ...(isDeadLettered && { dead_lettered: true }),
       }),
     ),
+    later: later.map(({ kind, name, settings }) => ({ kind, name, settings: [...settings] })),
     complete: isComplete,
   };
 }

@@ -1,8 +1,9 @@
-/** Counts the messages that planned changes would remove. Reads only the resources whose limits tighten (SPEC T33-T35). */
+/** Counts the messages that planned changes would remove. Reads only the resources whose limits tighten (SPEC T33-T35, T51). */
 
 import type { Principal } from '../../core/access/permission.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
 import {
+  type Estimate,
   loweredIdleMs,
   type Removal,
   tightenedGroupSettings,
@@ -23,14 +24,16 @@ import { measureStream, type PlannedGroup } from './measure-stream.ts';
 /** A stream, a partition or a queue. */
 export interface PlannedChange {
   readonly entry: StreamEntry;
-  /** The settings that it will have, in order. An import applies its policies before the resource's own settings. */
+  /** Its final settings, then any that it has on the way. An import applies its policies before the resource's own settings. */
   readonly stages: readonly StreamSettings[];
   readonly groups?: readonly PlannedGroup[];
 }
 
 export interface Removals {
   readonly resources: readonly Removal[];
-  /** False if a resource whose limits tighten was not counted. */
+  /** The other resources whose limits tighten. They were counted, and lose nothing at once. */
+  readonly later: readonly Removal[];
+  /** False if a resource whose limits tighten was not counted in full. */
   readonly isComplete: boolean;
 }
 
@@ -39,10 +42,13 @@ interface Tightening {
   readonly after: StreamSettings;
   readonly groups: readonly PlannedGroup[];
   readonly settings: readonly string[];
+  /** The resource keeps these settings after the change. */
+  readonly isFinal: boolean;
 }
 
-/** No resource is read after this long, so that the response precedes the timeout of a function or an HTTP API. */
+/** No resource or message is read after this long, so that the response precedes the timeout of a function or an HTTP API. */
 const COUNTING_MS_MAX = 10_000;
+const UNCOUNTED: Estimate = { messages: 0, held: 0, isPartial: true };
 
 export async function estimateRemovals(
   components: Components,
@@ -52,30 +58,30 @@ export async function estimateRemovals(
   const { clock } = components;
   const endMs = clock.elapsedMs() + COUNTING_MS_MAX;
   const tightened = await pacedMap(clock, changes, tighteningsOf);
-  let isComplete = true;
-  const leaveOut = (): undefined => {
-    isComplete = false;
-  };
   const found = await inWaves(
     tightened.filter((stages) => stages.length > 0),
     async (stages) => {
       const removals = await inWaves(stages, async (one) => {
-        if (!maySee(principal, one.entry) || clock.elapsedMs() >= endMs) return leaveOut();
-        return await removalOf(components, one).catch((error: unknown) => {
-          if (isGone(error)) return undefined;
-          if (error instanceof StoreError || error instanceof LogError) return leaveOut();
-          throw error;
-        });
+        const isCountable = maySee(principal, one.entry) && clock.elapsedMs() < endMs;
+        const estimate = isCountable ? await estimateOf(components, one, endMs) : UNCOUNTED;
+        return estimate ? removalOf(one, estimate) : [];
       });
-      return largestOf(removals.flatMap((one) => one ?? []));
+      return largestOf(removals.flat());
     },
   );
-  return { resources: totalRemovals(found.flat()), isComplete };
+  const totals = totalRemovals(found.flat());
+  return {
+    resources: totals.filter(({ messages }) => messages > 0),
+    later: totals.filter(({ messages, isPartial }) => messages === 0 && !isPartial),
+    isComplete: !totals.some(({ isPartial }) => isPartial),
+  };
 }
 
 /** Every stage removes the oldest messages, so the largest removal includes the others. */
 function largestOf(removals: readonly Removal[]): readonly Removal[] {
-  return removals.toSorted((a, b) => b.messages - a.messages).slice(0, 1);
+  const [largest] = removals.toSorted((a, b) => b.messages - a.messages);
+  if (largest === undefined) return [];
+  return [removals.some(({ isPartial }) => isPartial) ? { ...largest, isPartial: true } : largest];
 }
 
 function tighteningsOf({ entry, stages, groups = [] }: PlannedChange): readonly Tightening[] {
@@ -85,24 +91,40 @@ function tighteningsOf({ entry, stages, groups = [] }: PlannedChange): readonly 
     const own =
       after === entry.settings ? [] : tightenedSettings({ before: entry.settings, after });
     const settings = [...new Set([...own, ...ofGroups])];
-    return settings.length > 0 ? { entry, after, groups: tighter, settings } : [];
+    const isFinal = after === stages[0];
+    return settings.length > 0 ? { entry, after, groups: tighter, settings, isFinal } : [];
   });
 }
 
-async function removalOf(
+/** Undefined if the resource has been deleted meanwhile. */
+async function estimateOf(
   components: Components,
-  { entry, after, groups, settings }: Tightening,
-): Promise<Removal | undefined> {
+  { entry, after, groups }: Tightening,
+  endMs: number,
+): Promise<Estimate | undefined> {
+  try {
+    return after.queue
+      ? await measureQueue(components, entry.name, { definition: after.queue, endMs })
+      : await measureStream(components, entry, { after, groups });
+  } catch (error) {
+    if (isGone(error)) return undefined;
+    if (error instanceof StoreError || error instanceof LogError) return UNCOUNTED;
+    throw error;
+  }
+}
+
+/** Empty if the stage can remove nothing, neither at once nor later. */
+function removalOf(
+  { entry, after, groups, settings, isFinal }: Tightening,
+  estimate: Estimate,
+): readonly Removal[] {
+  if (estimate.messages === 0 && !estimate.isPartial && !isFinal) return [];
   const { name, superStream } = entry;
-  const estimate = after.queue
-    ? await measureQueue(components, name, after.queue)
-    : await measureStream(components, entry, { after, groups });
-  if (estimate.messages === 0) return undefined;
   const idleGroups = groups.flatMap((group) => {
     const idleMs = loweredIdleMs(group);
     return idleMs === undefined ? [] : { name: group.name, idleMs };
   });
   const loss = { settings, idleGroups, ...estimate };
-  if (superStream) return { kind: 'super_stream', name: superStream, ...loss };
-  return { kind: after.queue ? 'queue' : 'stream', name, ...loss };
+  if (superStream) return [{ kind: 'super_stream', name: superStream, ...loss }];
+  return [{ kind: after.queue ? 'queue' : 'stream', name, ...loss }];
 }

@@ -1,54 +1,93 @@
 /** Loads the waiting messages that the estimate for a queue needs. It does not sweep the queue, or count as a use of it. */
-import { type DeliveryRow, rowOffset } from '../../core/groups/delivery-row.ts';
-import { countOf, takeLowest } from '../../core/groups/offset-runs.ts';
+import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
+import { expiredClaims, viewAfter } from '../../core/groups/group-view.ts';
+import { expireClaims } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { QueueDefinition } from '../../core/log/settings.ts';
-import { queueView } from '../../core/queues/plan-sweep.ts';
+import { queueView, readyCount } from '../../core/queues/plan-sweep.ts';
 import { groupSettingsOf } from '../../core/queues/queue-settings.ts';
-import { estimateQueue, waitingOffsets } from '../../core/removals/queue-estimate.ts';
+import {
+  bytesLimitToCheck,
+  estimateQueue,
+  overflowCandidates,
+} from '../../core/removals/queue-estimate.ts';
 import type { Estimate } from '../../core/removals/removal.ts';
 import type { Components } from '../components.ts';
-import { type QueueSnapshot, readSize } from '../queues/queued-messages.ts';
+import type { LoadedGroup } from '../groups/load-group.ts';
+import { rowPages } from '../groups/open-rows.ts';
 import { readQueue } from '../queues/sweep-queue.ts';
+import { countOverBytes } from './count-over-bytes.ts';
 
-/** The mean size of a message is that of this many at the head of the queue. */
-const SAMPLE_MESSAGES = 32;
+interface QueueChange {
+  readonly definition: QueueDefinition;
+  /** When counting must end, on the elapsed clock. */
+  readonly endMs: number;
+}
+
+interface ParkedRows {
+  readonly rows: readonly DeliveryRow[];
+  readonly isPartial: boolean;
+}
+
+/** Bounds the memory of a preview. */
 const PARKED_ROWS_MAX = 10_000;
+const NO_ROWS: ParkedRows = { rows: [], isPartial: false };
 
 export async function measureQueue(
   components: Components,
   name: StreamName,
-  definition: QueueDefinition,
+  { definition, endMs }: QueueChange,
 ): Promise<Estimate> {
   const { log } = components;
-  const { loaded, view: before } = await readQueue(components, name);
+  const { loaded, view: stored } = await readQueue(components, name);
+  // A sweep first returns the messages whose lease has ended.
+  const expiry = expireClaims(stored, expiredClaims(stored));
+  const returned = (expiry.rows ?? []).flatMap((row) => (row.after?.isParked ? row.after : []));
+  const before = queueView(viewAfter(stored, expiry));
   const after = queueView({ ...before, settings: groupSettingsOf(definition, loaded.entry.push) });
   const { first, next, nowMs, rules } = after;
-  const parked = await loadParked(components, { loaded, view: after });
-  const waiting = waitingOffsets(after, parked);
   const { streamId } = loaded.stream;
+
   const ttlMs = rules.ttlMs ?? Number.POSITIVE_INFINITY;
-  const mayExpire = waiting.length > 0 && ttlMs < (before.rules.ttlMs ?? Number.POSITIVE_INFINITY);
+  const mayExpire =
+    readyCount(after) > 0 && ttlMs < (before.rules.ttlMs ?? Number.POSITIVE_INFINITY);
   const expiredTo = mayExpire
     ? await log.findTime({ streamId, first, next, timeMs: Math.max(nowMs - ttlMs + 1, 0) })
     : first;
-  const sample = rules.maxBytes === null ? [] : takeLowest(waiting, SAMPLE_MESSAGES);
-  const sampleBytes = await readSize(log, { loaded, view: after }, sample);
-  const messageBytes = sampleBytes / Math.max(countOf(sample), 1);
-  return estimateQueue({ before, after, parked, expiredTo, messageBytes });
+  const maxBytes = bytesLimitToCheck(after);
+  const mayExceedBytes = maxBytes !== undefined && (await log.usage(streamId)).bytes > maxBytes;
+  const needsRows =
+    expiredTo > first || mayExceedBytes || after.settings.maxAttempts < before.settings.maxAttempts;
+  const { rows, isPartial } = needsRows ? await loadParked(components, loaded, endMs) : NO_ROWS;
+
+  const facts = { before, after, parked: [...rows, ...returned], expiredTo };
+  const overBytes = mayExceedBytes
+    ? await countOverBytes(components, {
+        snapshot: { loaded, view: after },
+        candidates: overflowCandidates(facts),
+        maxBytes,
+        endMs,
+      })
+    : 0;
+  return {
+    ...estimateQueue(facts, overBytes ?? 0),
+    ...((isPartial || overBytes === undefined) && { isPartial: true }),
+  };
 }
 
 async function loadParked(
-  { groups }: Components,
-  { loaded, view }: QueueSnapshot,
-): Promise<readonly DeliveryRow[]> {
+  { groups, clock }: Components,
+  loaded: LoadedGroup,
+  endMs: number,
+): Promise<ParkedRows> {
+  if (loaded.state.totals.parked === 0) return NO_ROWS;
   const rows: DeliveryRow[] = [];
-  for (let from = 0; view.state.totals.parked > 0 && rows.length < PARKED_ROWS_MAX; ) {
-    const page = await groups.rows(loaded.entry, { kind: 'parked', from, limit: PARKED_PAGE });
-    if (page.length === 0) break;
+  const query = { kind: 'parked', from: 0, limit: PARKED_PAGE } as const;
+  for await (const page of rowPages(groups, loaded.entry, query)) {
     rows.push(...page);
-    from = Math.max(...page.map(rowOffset)) + 1;
+    if (rows.length > PARKED_ROWS_MAX || clock.elapsedMs() >= endMs)
+      return { rows, isPartial: true };
   }
-  return rows;
+  return { rows, isPartial: false };
 }

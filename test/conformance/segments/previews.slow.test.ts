@@ -17,7 +17,7 @@ const S = '/v1/streams/s';
 const G = `${S}/groups/g`;
 const Q = '/v1/queues/q';
 const TEN = { messages: Array.from({ length: 10 }, () => ({ text: 'x'.repeat(100) })) };
-const NOTHING = { resources: [], complete: true };
+const NOTHING = { resources: [], later: [], complete: true };
 
 /** Five segments of ten messages. They are four hours old, three hours old, and so on. */
 async function fill(api: LocalApi, path: string, settings: object = {}): Promise<void> {
@@ -41,7 +41,11 @@ async function firstOf(api: Api, path = S): Promise<unknown> {
 }
 
 function only(removal: object): object {
-  return { resources: [{ kind: 'stream', name: 's', held: 0, ...removal }], complete: true };
+  return { ...NOTHING, resources: [{ kind: 'stream', name: 's', held: 0, ...removal }] };
+}
+
+function onlyLater(setting: string): object {
+  return { ...NOTHING, later: [{ kind: 'stream', name: 's', settings: [setting] }] };
 }
 
 /** Finishes the first ten messages, fails the next ten, and finishes the rest. */
@@ -79,13 +83,14 @@ describe('a stream', () => {
     },
   );
 
-  test('T33: a limit that is not reached, is raised or is overridden removes nothing', async ({
+  test('T33 T51: a limit that is raised or overridden removes nothing, and one that is not reached nothing at once', async ({
     api,
   }) => {
     await fill(api, S, { max_length: 45 });
     await ok(api, 'PUT /v1/policies/p', { pattern: '', definition: { 'max-age': '1D' } });
 
-    for (const change of [{ max_age: '5h' }, { max_length: null }, { max_age: '2D' }])
+    expect(await previewOf(api, S, { max_age: '5h' })).toEqual(onlyLater('max_age'));
+    for (const change of [{ max_length: null }, { max_age: '2D' }])
       expect(await previewOf(api, S, change)).toEqual(NOTHING);
   });
 
@@ -126,6 +131,25 @@ describe('a stream', () => {
     expect(await dryRun(api, { super_streams: [entry] })).toEqual(expected);
   });
 
+  test('T51: a super stream loses nothing at once only if that is known of every partition', async ({
+    api,
+  }) => {
+    const path = '/v1/super-streams/ss';
+    await ok(api, `PUT ${path}`, { partitions: 2, segment_max_bytes: 1 });
+    for (const _ of [1, 2]) await ok(api, 'POST /v1/streams/ss-0/messages', TEN);
+
+    expect(await previewOf(api, path, { max_length: 1 })).toMatchObject({
+      resources: [{ name: 'ss', messages: 10 }],
+      later: [],
+    });
+    expect(await previewOf(api, path, { max_length: 99 })).toEqual({
+      ...NOTHING,
+      later: [{ kind: 'super_stream', name: 'ss', settings: ['max_length'] }],
+    });
+    api.components.log.segments = () => Promise.reject(unavailableError('down'));
+    expect(await previewOf(api, path, { max_length: 99 })).toEqual({ ...NOTHING, complete: false });
+  });
+
   test('T34: messages count while a group holds them, and again when that hold is lifted', async ({
     api,
   }) => {
@@ -136,7 +160,7 @@ describe('a stream', () => {
       only({ settings: ['max_length'], messages: 40, held: 30 }),
     );
     expect(await ok(api, `PATCH ${S}`, { max_length: 1 })).toMatchObject({ first: 10 });
-    expect(await previewOf(api, S, { max_age: '1Y' })).toEqual(NOTHING);
+    expect(await previewOf(api, S, { max_age: '1Y' })).toEqual(onlyLater('max_age'));
     expect(await previewOf(api, S, { allow_drop_past_committed: true })).toEqual(
       only({ settings: ['allow_drop_past_committed'], messages: 30 }),
     );
@@ -221,7 +245,7 @@ describe('a group', () => {
       await fill(api, S);
       await ok(api, `PUT ${G}`);
       await ok(api, `PATCH ${S}`, { max_length: 1 });
-      expect(await previewOf(api, G, { [name]: value })).toEqual(NOTHING);
+      expect(await previewOf(api, G, { [name]: value })).toEqual(onlyLater(name));
       await failSecondSegment(api, { delay: '1D' });
       await ok(api, `PATCH ${S}`, { max_length: 1 });
 
@@ -314,6 +338,22 @@ describe('a queue', () => {
     });
   });
 
+  test('T33: a retry that is over a lowered delivery_limit counts once, whether or not it overflows', async ({
+    api,
+  }) => {
+    const queue = await newQueue(api, 'q', { backoff: { base: '1h', cap: '1h' } });
+    await queue.publish('a', 'b', 'c', 'd');
+    await queue.nack(true, 2);
+
+    for (const [max_length, messages] of [
+      [3, 2],
+      [1, 3],
+    ])
+      expect(await previewOf(api, Q, { delivery_limit: 0, max_length })).toMatchObject({
+        resources: [{ messages }],
+      });
+  });
+
   test('T33: the end of a dead-letter route counts the dead letters that wait', async ({ api }) => {
     await newQueue(api, 'full', { max_length: 0, overflow: 'reject-publish' });
     const queue = await newQueue(api, 'q', deadTo('full'));
@@ -399,7 +439,7 @@ describe('policies and imports', () => {
     await fill(api, S);
     const streams = (max_age: string) => ({ streams: [{ name: 's', max_age }] });
 
-    expect(await dryRun(api, streams('1D'))).toEqual(NOTHING);
+    expect(await dryRun(api, streams('1D'))).toEqual(onlyLater('max_age'));
     expect(await dryRun(api, streams('150min'))).toEqual(
       only({ settings: ['max_age'], messages: 20 }),
     );
@@ -419,6 +459,20 @@ describe('policies and imports', () => {
     expect(await dryRun(api, definitions)).toMatchObject({ resources: [{ messages: 2 }] });
     await ok(api, 'POST /v1/definitions', definitions);
     expect(await queue.texts()).toEqual(['c']);
+  });
+
+  test('T51: a policy names each other resource whose limit tightens, but not for a limit that its import ends again', async ({
+    api,
+  }) => {
+    await (await newQueue(api, 'backlog')).publish('a', 'b', 'c');
+    await newQueue(api, 'logs');
+    const policies = [{ name: 'p', ...SHORT }];
+    const queues = [{ name: 'logs', overflow: 'reject-publish' }];
+    const both = { resources: [{ name: 'backlog' }], later: [{ name: 'logs' }] };
+
+    expect(await previewOf(api, '/v1/policies/p', SHORT)).toMatchObject(both);
+    expect(await dryRun(api, { policies })).toMatchObject(both);
+    expect(await dryRun(api, { policies, queues })).toMatchObject({ ...both, later: [] });
   });
 
   test('T35: no resource is read after 10 seconds', async ({ api }) => {
@@ -450,6 +504,7 @@ describe('policies and imports', () => {
 
     expect(await dryRun(api, { streams: [{ name: 's', max_length: 1 }] })).toEqual({
       resources: [],
+      later: [],
       complete: false,
     });
   });
@@ -468,7 +523,7 @@ test('T35: a preview needs the permission of its change, and shows only what the
   expect(await status(ALL_SCOPES, 'POST /v1/policies/p/preview', policy)).toBe(403);
   expect(await status('tag:policymaker', 'POST /v1/operator-policies/p/preview', policy)).toBe(403);
   expect(await json('configure:*/*', 'POST /v1/queues/secret/preview', limit)).toEqual({
-    removals: { resources: [], complete: false },
+    removals: { resources: [], later: [], complete: false },
   });
   expect(
     await json('tag:policymaker read:*/mine', 'POST /v1/policies/p/preview', policy),

@@ -72,6 +72,13 @@ export async function act(page, name, fields = {}) {
   await press(dialog, name);
 }
 
+/** Accepts the cautions of the open dialog, and presses its button again. */
+export async function accept(page, name) {
+  const dialog = page.getByRole('dialog');
+  await dialog.getByLabel('Go on anyway').check();
+  await press(dialog, name);
+}
+
 /** Checks the view with axe, narrow and dark, then wide and light. Saves both to the folder SCREENSHOTS, if set. */
 export async function audit(page, name) {
   await page.locator('h1').waitFor();

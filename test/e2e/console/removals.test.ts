@@ -1,6 +1,6 @@
 /** A dialog says what its change would remove, and saves only once that is accepted. */
 import { expect } from 'vitest';
-import { act, audit, press, test, textOf } from './browser.ts';
+import { accept, act, audit, press, test, textOf } from './browser.ts';
 
 const ACCEPT = 'Go on anyway';
 
@@ -32,6 +32,21 @@ test('T39: a tighter limit is saved only once its loss is accepted', async ({
   await press(dialog, 'Edit settings');
   await textOf(page.locator('.toast')).toContain('Saved the settings');
   expect(await stream.describe()).toMatchObject({ first: 2 });
+});
+
+test('T39 T52: so is a limit that removes messages only later', async ({ page, url, varve }) => {
+  const queue = varve.queue('jobs');
+  await queue.declare();
+  await queue.publish({ text: 'a' });
+  await page.goto(`${url}/#/queues/jobs/settings`);
+
+  await act(page, 'Edit settings', { 'Message ttl': '1h' });
+  await textOf(page.getByRole('dialog').getByRole('alert')).toContain(
+    '"jobs" would lose no message at once, but the change can remove messages later (message_ttl)',
+  );
+  expect((await queue.describe()).settings).toEqual({});
+  await accept(page, 'Edit settings');
+  await textOf(page.locator('.toast')).toContain('Saved the settings');
 });
 
 test('T39: so are a policy and its deletion', async ({ page, url, varve }) => {
