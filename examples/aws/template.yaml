@@ -45,9 +45,11 @@ Resources:
       Handler: history.handler
       Policies:
         - DynamoDBWritePolicy: { TableName: !Ref HistoryTable }
+        - DynamoDBReadPolicy: { TableName: !Ref Orders }
       Environment:
         Variables:
           HISTORY_TABLE: !Ref HistoryTable
+          ORDERS_TABLE: !Ref Orders
 
   ToSqs:
     Type: AWS::Serverless::Function

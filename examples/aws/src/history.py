@@ -31,7 +31,7 @@ def handler(event: dict[str, Any], context: object) -> dict[str, Any]:
 
 def handle(message_id: str, change: dict[str, Any]) -> None:
     """The write that has the effect also records the message's id, so a repeat changes nothing."""
-    status = change["dynamodb"].get("NewImage", {}).get("status", {"NULL": True})
+    status = item_of(change).get("status", {"NULL": True})
     with contextlib.suppress(DYNAMODB.exceptions.ConditionalCheckFailedException):
         DYNAMODB.update_item(
             TableName=os.environ["HISTORY_TABLE"],
@@ -45,3 +45,13 @@ def handle(message_id: str, change: dict[str, Any]) -> None:
                 ":ids": {"SS": [message_id]},
             },
         )
+
+
+def item_of(change: dict[str, Any]) -> dict[str, Any]:
+    """The change of a large item has only its keys. The table then has its current state, which can be newer."""
+    details = change["dynamodb"]
+    item: dict[str, Any] = details.get("NewImage", {})
+    if details.get("StreamViewType") == "KEYS_ONLY" and change["eventName"] != "REMOVE":
+        response = DYNAMODB.get_item(TableName=os.environ["ORDERS_TABLE"], Key=details["Keys"], ConsistentRead=True)
+        item = response.get("Item", {})
+    return item

@@ -237,6 +237,18 @@ describe('the SAM recipe', { timeout: SLOW }, () => {
     await finishGroups();
   });
 
+  test('an order that is too large for a message reaches the history', async () => {
+    const list = { L: Array(100_000).fill({ N: '10' }) };
+    const Item = { id: { S: 'large' }, status: { S: 'new' }, list };
+    const client = new DynamoDBClient(ownerOf(emulator.url));
+
+    await client.send(new PutItemCommand({ TableName: 'shop-orders', Item }));
+
+    await soon(() => historyOf('large')).toEqual(['new']);
+    expect((await stored()).at(-1).json().dynamodb.StreamViewType).toBe('KEYS_ONLY');
+    await finishGroups();
+  });
+
   test('deploys a changed function', async () => {
     await run(`sed -i 's/get("status"/get("note"/' src/history.py\n${steps[1]}`);
     await writeOrder('4', 'new', 'changed');

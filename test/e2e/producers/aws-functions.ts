@@ -8,6 +8,12 @@ import { readSource } from '../../tidy/source-files.ts';
 
 type Python = (args: readonly string[], env?: NodeJS.ProcessEnv) => PythonProcess;
 
+const MIB = 1024 * 1024;
+/** DynamoDB counts 300 KB for it, and its compact JSON has 1.1 MB. */
+const LARGE_IMAGE = { list: { L: Array(100_000).fill({ N: '10' }) } };
+/** One fits in a message, and two do not. */
+const MEDIUM_IMAGE = { list: { L: Array(60_000).fill({ N: '10' }) } };
+
 /** `boto3.client` is that of botocore, whose stubs check each request against the service's model. */
 const PRELUDE = `import json, sys, botocore.session, botocore.stub, types
 sys.modules["boto3"] = types.SimpleNamespace(client=botocore.session.get_session().create_client)
@@ -22,6 +28,12 @@ const ENVIRONMENT = {
 function change(eventID: string, id: string, note = ''): object {
   const Keys = { id: { S: id }, at: { N: '7' } };
   const dynamodb = { Keys, NewImage: { ...Keys, note: { S: note } } };
+  return { eventID, eventName: 'MODIFY', eventSource: 'aws:dynamodb', dynamodb };
+}
+
+/** A change of the item `ada`, with these images. */
+function changeWith(eventID: string, StreamViewType: string, images: object = {}): object {
+  const dynamodb = { Keys: { id: { S: 'ada' } }, ...images, StreamViewType };
   return { eventID, eventName: 'MODIFY', eventSource: 'aws:dynamodb', dynamodb };
 }
 
@@ -74,6 +86,76 @@ export function testAwsFunctions(python: Python, client: () => Client): void {
       key: '7/ada',
       headers: { source: 'aws:dynamodb', type: 'MODIFY' },
     });
+  });
+
+  test.for([
+    ['Cyrillic text', 'я'.repeat(200_000)],
+    ['emoji', '🙂'.repeat(100_000)],
+    ['DEL characters', '\x7f'.repeat(400_000)],
+  ])('both images of an item with 400 KB of %s are stored whole', async ([name, S]) => {
+    const images = { NewImage: { note: { S } }, OldImage: { note: { S } } };
+    const Records = [changeWith('large', 'NEW_AND_OLD_IMAGES', images)];
+
+    const stored = await broughtIn(name.replace(' ', '-'), { Records });
+
+    expect(stored.map((message) => message.json())).toEqual(Records);
+  });
+
+  test('a change that is too large loses its old image, or else both, and keeps its place', async () => {
+    const Records = [
+      change('before', 'ada'),
+      changeWith('new', 'NEW_IMAGE', { NewImage: LARGE_IMAGE }),
+      changeWith('old', 'OLD_IMAGE', { OldImage: LARGE_IMAGE }),
+      changeWith('both', 'NEW_AND_OLD_IMAGES', { NewImage: LARGE_IMAGE, OldImage: {} }),
+      changeWith('sum', 'NEW_AND_OLD_IMAGES', { NewImage: MEDIUM_IMAGE, OldImage: MEDIUM_IMAGE }),
+      change('after', 'ada'),
+    ];
+
+    const stored = await broughtIn('shortened', { Records });
+
+    expect(stored.map((message) => message.json())).toEqual([
+      change('before', 'ada'),
+      changeWith('new', 'KEYS_ONLY'),
+      changeWith('old', 'KEYS_ONLY'),
+      changeWith('both', 'KEYS_ONLY'),
+      changeWith('sum', 'NEW_IMAGE', { NewImage: MEDIUM_IMAGE }),
+      change('after', 'ada'),
+    ]);
+  });
+
+  test('every change near the limit is stored, and whole unless it is within 1 KiB of it', async () => {
+    const Records = [1_024, 600, 450, 300, 150, 0].map((spare) =>
+      change(`spare-${spare}`, 'k'.repeat(250), 'x'.repeat(MIB - 700 - spare)),
+    );
+
+    const stored = await broughtIn('near-limit', { Records });
+
+    expect(stored).toHaveLength(Records.length);
+    expect(stored[0].json()).toEqual(Records[0]);
+    expect(stored.at(-1).json().dynamodb.StreamViewType).toBe('KEYS_ONLY');
+  });
+
+  test('characters that UTF-8 or SQS refuses stay escaped', async () => {
+    const Records = [change('odd', 'ada', 'é\ud800 \ufffe\uffff\0')];
+
+    const [stored] = await broughtIn('escaped', { Records });
+
+    expect(stored.text()).toContain(String.raw`"é\ud800 \ufffe\uffff\u0000"`);
+  });
+
+  test('a large record that cannot be shortened fails the function after the others are stored', async () => {
+    const stream = client().stream('refused');
+    await stream.declare();
+    const small = [upload('a', { sequencer: '0A' }), upload('c', { sequencer: '0A' })];
+    const Records = [small[0], upload('b', { sequencer: '0A', note: 'x'.repeat(MIB) }), small[1]];
+
+    const code = 'import from_aws\nfrom_aws.handler(event, None)';
+    const program = start(code, { Records }, { STREAM: 'refused' });
+
+    expect(await program.exitCode).toBe(1);
+    const stored = await Array.fromAsync(stream.read({ from: 'first' }));
+    expect(stored.map((message) => message.json())).toEqual(small);
+    expect(program.errors()).toMatch(/1 MiB.*uploads\/b/);
   });
 
   test('S3 events differ by their key, their sequencer or else their time and version, however long the key', async () => {
@@ -134,6 +216,39 @@ print(json.dumps(history.handler(event, None)))`;
         ],
       },
     ]);
+  });
+
+  test.for([
+    ['has the item', { Item: { status: { S: 'paid' } } }, { S: 'paid' }],
+    ['no longer has it', {}, { NULL: true }],
+  ] as const)(
+    'for a change without images, the history asks the table, which %s',
+    async ([, item, status]) => {
+      const code = `import history
+stub = botocore.stub.Stubber(history.DYNAMODB)
+read = {"TableName": "orders", "Key": {"id": {"S": "ada"}}, "ConsistentRead": True}
+stub.add_response("get_item", event["item"], read)
+stub.add_response("update_item", {})
+history.DYNAMODB.meta.events.register("provide-client-params.*.UpdateItem", lambda params, **_: print(json.dumps(params)))
+with stub:
+    history.handle("m1", event["change"])`;
+      const event = { item, change: changeWith('large', 'KEYS_ONLY') };
+
+      const written = await outputOf(code, event, { ORDERS_TABLE: 'orders', HISTORY_TABLE: 'log' });
+
+      expect(written).toMatchObject([
+        { TableName: 'log', ExpressionAttributeValues: { ':status': { L: [status] } } },
+      ]);
+    },
+  );
+
+  test('for a removal without images, the history does not read an item that replaced it', async () => {
+    const event = { ...changeWith('large', 'KEYS_ONLY'), eventName: 'REMOVE' };
+    const code = `import history
+with botocore.stub.Stubber(history.DYNAMODB):
+    print(json.dumps(history.item_of(event)))`;
+
+    expect(await outputOf(code, event, { ORDERS_TABLE: 'orders' })).toEqual([{}]);
   });
 
   test.for([
