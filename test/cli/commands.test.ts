@@ -290,6 +290,31 @@ test('queues redrive suggests --groups, and feeds a full queue as it gets room',
   expect([texts, (await moving).code]).toEqual(['bcdeg', 0]);
 });
 
+test('DL16: queues redrive says how to handle a dead letter that cannot return', async () => {
+  const client = connect({ url });
+  await ok('queues create late');
+  await ok('publish invoices --create --key bob a');
+  const group = client.group({ stream: 'invoices', name: 'g' });
+  await group.declare({ deadLetterExchange: '', deadLetterRoutingKey: 'late' });
+  const claim = await group.receive();
+  await claim.nack(claim.messages, { terminal: true });
+  const advice = async () => (await varve('queues redrive late --groups')).err;
+  const steps =
+    'it stays here; to handle it, create a queue with the same push target or worker, and redrive to it with --to; add --offsets to leave the other dead letters';
+
+  await ok('streams purge invoices --yes');
+  expect(await advice()).toContain(`the stream no longer has the original; ${steps}`);
+  await client.stream('invoices').delete();
+  expect(await advice()).toContain(`the queue or group no longer exists; ${steps}`);
+  await ok('publish invoices --create another');
+  await group.declare({ start: 'next' });
+  expect(await advice()).toContain(`a different message at that offset; ${steps}`);
+
+  await ok('queues create late-again');
+  await ok('queues redrive late --to late-again --offsets 0');
+  expect(await json('queues get late-again')).toMatchObject({ key: 'bob', text: 'a' });
+});
+
 test('C8: read --consumer --follow replays after a seek', async () => {
   const client = connect({ url });
   const stream = client.stream('replayed');

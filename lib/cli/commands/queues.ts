@@ -3,7 +3,7 @@
 import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
 import type { Queue, QueueSettings, Redriven, RedriveOptions } from '../../client/queue.ts';
-import { destinationsText } from '../../health/redriven.ts';
+import { destinationsText, noReturnAdvice } from '../../health/redriven.ts';
 import {
   byteSize,
   commandGroup,
@@ -124,6 +124,14 @@ const SKIP_ADVICE: Readonly<Record<string, string>> = {
   already_in_group: 'remove this copy with `varve queues discard`',
 };
 
+function skipAdvice(reason: string): string {
+  return (
+    SKIP_ADVICE[reason] ??
+    noReturnAdvice(reason, '--to; add --offsets to leave the other dead letters') ??
+    '--to moves it to another queue'
+  );
+}
+
 async function redrive(context: Context, name: string, options: RedriveOptions): Promise<void> {
   let [moved, shownMs] = [0, performance.now()];
   const show = () => {
@@ -147,9 +155,7 @@ async function redrive(context: Context, name: string, options: RedriveOptions):
   if (redriven + skipped === 0)
     await explainEmptySelection(context, context.client.queue(name), options);
   for (const { reason, count, message } of skips)
-    context.warn(
-      `skipped ${count}: ${message}; ${SKIP_ADVICE[reason] ?? '--to moves it to another queue'}`,
-    );
+    context.warn(`skipped ${count}: ${message}; ${skipAdvice(reason)}`);
   if (skips.some(({ reason }) => reason === 'destination_full'))
     throw new ClientError('the redrive is incomplete', { code: 'queue_full', retryable: true });
 }

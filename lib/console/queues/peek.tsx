@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { DeliveredMessage, QueueInfo, RedriveOptions } from '../../client/connect.ts';
-import { destinationsText } from '../../health/redriven.ts';
+import { destinationsText, noReturnAdvice } from '../../health/redriven.ts';
 import { count, plural } from '../../health/units.ts';
 import { asFields } from '../../wire/fields.ts';
 import { ErrorTypes } from '../groups/error-types.tsx';
@@ -135,7 +135,10 @@ export async function redrive(name: string, options: RedriveOptions): Promise<st
   const total = await client.queue(name).redrive({ ...options, waitMs: 1_000 });
   const { redriven, skips = [] } = total;
   const to = destinationsText(total);
-  const left = skips.map((one) => ` Left ${count(one.count)}: ${one.message}.`);
+  const left = skips.map((one) => {
+    const advice = noReturnAdvice(one.reason, 'Redrive, “To this queue”');
+    return ` Left ${count(one.count)}: ${one.message}${advice ? `; ${advice}` : ''}.`;
+  });
   return `Moved ${plural(redriven, 'message')}${to ? ` to ${to}` : ''}.${left.join('')}`;
 }
 

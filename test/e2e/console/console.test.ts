@@ -253,6 +253,33 @@ test('a group’s dead letters: page past 1,000, discard one and return the othe
   await expect.poll(() => group.describe()).toMatchObject({ ready: 1_002 });
 });
 
+test('DL16: a dead letter that cannot return to its group goes to another queue', async ({
+  page,
+  url,
+  varve,
+}) => {
+  await varve.queue('unpaid').declare();
+  await varve.stream('bills').publish(orders(1), { create: true });
+  const group = varve.group({ stream: 'bills', name: 'billing' });
+  await group.declare({ deadLetterExchange: '', deadLetterRoutingKey: 'unpaid' });
+  const claim = await group.receive();
+  await claim.nack(claim.messages, { terminal: true, reason: 'declined' });
+  const steps =
+    'to handle it, create a queue with the same push target or worker, and redrive to it with Redrive, “To this queue”.';
+  await page.goto(`${url}/#/queues/unpaid/messages`);
+
+  await varve.stream('bills').purge();
+  await act(page, 'Redrive these');
+  await textOf(page.getByRole('status')).toContain(`has the original; it stays here; ${steps}`);
+  await group.delete();
+  await act(page, 'Redrive these');
+  await textOf(page.getByRole('status')).toContain(`no longer exists; it stays here; ${steps}`);
+
+  await varve.queue('billing-again').declare();
+  await act(page, 'Redrive', { 'To this queue': 'billing-again' });
+  await expect.poll(() => varve.queue('billing-again').describe()).toMatchObject({ ready: 1 });
+});
+
 test('why did this message fail: in a partition of a super stream', async ({
   page,
   url,
