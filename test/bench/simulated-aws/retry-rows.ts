@@ -1,9 +1,13 @@
-/** A retry of 100,000 waiting jobs beside workers that also handle new ones, and a trace's search of a dead-letter queue. */
+/**
+ * A retry of 100,000 waiting jobs beside workers that also handle new ones, a trace's search of a dead-letter queue,
+ * and what the retries of groups add to the publish that opens a segment.
+ */
 
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { FRESH } from '../../../lib/core/groups/delivery-row.ts';
 import { runOf } from '../../../lib/core/groups/offset-runs.ts';
 import { nextStructure } from '../../../lib/core/groups/plan-maintenance.ts';
+import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import { LAST_RANK } from '../../../lib/core/queues/queue-state.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { withLetters } from '../../../lib/services/dead-letters/find-letters.ts';
@@ -14,6 +18,7 @@ import {
   viewWithoutRows,
 } from '../../../lib/services/groups/load-group.ts';
 import { retryWaiting } from '../../../lib/services/groups/retry-waiting.ts';
+import { settleClaim } from '../../../lib/services/groups/settle-claim.ts';
 import { traceMessages } from '../../../lib/services/groups/trace-messages.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { receiveFromQueue, settleInQueue } from '../../../lib/services/queues/consume-queue.ts';
@@ -23,6 +28,7 @@ import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { batchOf } from '../../support/batches.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
 import { createFleet } from './fleet.ts';
+import { receiveAs } from './fleet-rows.ts';
 
 const JOBS = 100_000;
 const WORKERS = 8;
@@ -31,6 +37,7 @@ const QUEUE = queueReference('jobs');
 const NEVER = new AbortController().signal;
 /** Rows that one write creates. */
 const ROWS_PER_WRITE = 25;
+const OPENINGS = 21;
 
 export const RETRY_ROWS = {
   'functions: a trace searches 5,000 dead letters that were stored one by one': measureSearch,
@@ -38,6 +45,12 @@ export const RETRY_ROWS = {
     [1, 100].map((size) => [
       `functions: retry 100,000 jobs that failed in nacks of ${size}, beside ${WORKERS} workers`,
       (options) => measureRetry(options, size),
+    ]),
+  ),
+  ...Object.fromEntries(
+    [0, 100].map((groups) => [
+      `functions: a publish opens a segment, beside ${groups} groups with retries`,
+      (options) => measureOpening(options, groups),
     ]),
   ),
 };
@@ -160,4 +173,35 @@ async function measureSearch({ seed }) {
     seconds: (clock.elapsedMs() - startMs) / 1_000,
     GETs: fleet.objects.calls.get - getsBefore,
   };
+}
+
+/** Each publish opens a segment of a stream that is over its limit, and each group waits to retry the first message. */
+async function measureOpening({ seed }, groups: number) {
+  const fleet = createFleet(seed);
+  const { setUp, clock } = fleet;
+  const publish = (instance) => publishMessages(instance, { stream: 's', batch: batchOf('order') });
+  await declareStream(setUp, 's', parseSettings({ max_length: 1, segment_max_age: '1m' }).settings);
+  await publish(setUp);
+  for (let index = 0; index < groups; index++) {
+    const group = { stream: 's', group: `g${index}` };
+    await declareGroup(setUp, group, {
+      principal: ANYONE,
+      settings: groupSettings({ backoff: { base: '1h', cap: '1h' } }),
+      start: { position: { kind: 'first' }, from: 'first' },
+    });
+    const { token } = await fleet.run(receiveAs(setUp, 'worker', group));
+    const rejection = { kind: 'failed', reason: 'the receiver is down' };
+    await fleet.run(
+      settleClaim(setUp, group, { claim: token, selection: { kind: 'all' }, rejection }),
+    );
+  }
+  const latenciesMs: number[] = [];
+  for (const instance = fleet.instance(); latenciesMs.length < OPENINGS; ) {
+    await fleet.run(fleet.sleep(61_000));
+    const startMs = clock.elapsedMs();
+    await fleet.run(publish(instance));
+    latenciesMs.push(clock.elapsedMs() - startMs);
+  }
+  latenciesMs.sort((a, b) => a - b);
+  return { 'p50 ms': latenciesMs[OPENINGS >> 1], 'max ms': latenciesMs.at(-1) };
 }
