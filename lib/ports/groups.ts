@@ -153,4 +153,7 @@ export interface Groups {
 
   /** Returns the committed position of every group of the stream, ordered by name (SPEC T8). */
   holders(streamId: StreamId): Promise<readonly RetentionHolder[]>;
+
+  /** Until when the group is in use in any partition of the stream's super stream, or 0 without one (SPEC T30). */
+  useInPartitionsUntilMs(streamId: StreamId, name: GroupName): Promise<number>;
 }

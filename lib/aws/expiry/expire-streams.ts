@@ -156,7 +156,8 @@ async function findUnfinishedGroup(
 ): Promise<ExpiryObstacle | undefined> {
   if (stream.tail.groups === 0) return undefined;
   const state = streamStateOf(stream);
-  for await (const holder of holdersOf(context, stream, holdingEverything)) {
+  const query = { nowMs: context.clock.nowMs(), adjust: holdingEverything };
+  for await (const holder of holdersOf(context, stream, query)) {
     const obstacle = groupObstacle([holder], state);
     if (obstacle) return obstacle;
   }

@@ -3,6 +3,7 @@
  * (PROTOCOL R6). Storage is reclaimed later. Groups are read after the tail, and the trim is
  * conditional on the tail's group version (PROTOCOL T8).
  */
+import type { GroupName } from '../../core/groups/group.ts';
 import { offset } from '../../core/log/ids.ts';
 import {
   agesWithUptime,
@@ -54,9 +55,13 @@ export async function retainStream(
   const { streamId, first: before } = from.tail;
   let stream: CachedStream | undefined = from;
   for (let attempts = 0; attempts < ATTEMPTS_MAX && stream !== undefined; attempts++) {
-    const { dropBelow, ...expiry } = await planDrop(context, stream, moment);
+    const { dropBelow, passed, ...expiry } = await planDrop(context, stream, moment);
     const { first } = stream.tail;
     if (dropBelow <= first) return { first, dropped: first - before, ...expiry };
+    if (passed.length > 0 && (await context.partitionSharing?.takeOverTrim?.(stream))) {
+      const expiresMs = moment.nowMs + groupRecheckMs(context.maintainEveryMs);
+      return { first, dropped: first - before, expiresMs };
+    }
     const advanced = await advanceFirst(context, stream, {
       before: offset(dropBelow),
       respectGroups: true,
@@ -73,9 +78,11 @@ export async function retainStream(
 
 interface Drop extends Pick<RetainedStream, 'expiresMs' | 'isWaiting'> {
   readonly dropBelow: number;
+  /** The inactive groups that have not finished the dropped messages. */
+  readonly passed: readonly GroupName[];
 }
 
-async function planDrop(
+export async function planDrop(
   context: AwsContext,
   stream: CachedStream,
   { nowMs, next = stream.tail.next, bytes = stream.tail.bytes, isChange }: RetentionPoint,
@@ -85,10 +92,15 @@ async function planDrop(
   const effective = effectiveSettings(settings);
   const { max_age, max_length, max_length_bytes } = effective;
   let dropBelow = 0;
-  if (max_age === null && max_length === null && max_length_bytes === null) return { dropBelow };
+  if (max_age === null && max_length === null && max_length_bytes === null)
+    return { dropBelow, passed: [] };
   const free: RetentionInput = { settings: effective, next, bytes, nowMs, holders: [] };
   let complete: RetentionInput | undefined;
   let dropped = 0;
+  const drop = (): Drop => {
+    const passed = complete?.holders.filter(({ committed }) => committed < dropBelow) ?? [];
+    return { dropBelow, passed: passed.map(({ group }) => group as GroupName) };
+  };
   for await (const segment of sealedSegments(table, tail.streamId, tail.first)) {
     let verdict = evaluateSegment(segment, free);
     if (verdict.kind === 'drop') {
@@ -101,15 +113,15 @@ async function planDrop(
       const isUnknown = verdict.why === 'unknown' && segment.end <= next;
       if (isUnknown) telemetry.error('segment_unknown', unknown(tail, segment));
       return {
-        dropBelow,
+        ...drop(),
         expiresMs: nextRetentionMs(verdict, nowMs + groupRecheckMs(context.maintainEveryMs)),
         isWaiting: verdict.why === 'clock',
       };
     }
     dropBelow = segment.end;
-    if (++dropped === DROPPED_SEGMENTS_MAX) return { dropBelow, expiresMs: nowMs };
+    if (++dropped === DROPPED_SEGMENTS_MAX) return { ...drop(), expiresMs: nowMs };
   }
-  return { dropBelow };
+  return drop();
 }
 
 /** Adds what can keep a segment that is over a limit. That costs reads, so it is loaded only for such a segment. */
@@ -123,7 +135,7 @@ async function completeInput(
   const mayWait = settings.max_age !== null && !isChange;
   return {
     ...free,
-    holders: isFree ? [] : await loadHolders(context, stream),
+    holders: isFree ? [] : await loadHolders(context, stream, nowMs),
     isAgeInDoubt: mayWait && isAgeInDoubt(await context.uptime.load(), nowMs),
     uptime: agesWithUptime(stream.name) ? await context.uptime.load() : undefined,
   };

@@ -6,7 +6,7 @@ import { textOf } from './attribute.ts';
 import type { Item, ItemKey, QueryRequest, Table } from './table.ts';
 
 /** The limit of BatchGetItem and TransactGetItems. */
-const KEYS_PER_READ_MAX = 100;
+export const KEYS_PER_READ_MAX = 100;
 
 /** Reads any number of distinct keys. Absent items are left out. */
 export async function getAll(

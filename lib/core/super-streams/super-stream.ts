@@ -68,17 +68,7 @@ const ID_BITS = 128;
 
 /** Super stream ids are random, so the ids that follow one do not collide in practice. */
 export function partitionId(id: SuperStreamId, partition: number): StreamId {
-  return idAfter(id, partition + 1);
-}
-
-/** For a later partition, the id of the first. A stream that only has the name of one gets an id that no stream has. */
-export function firstPartitionId(name: StreamName, id: StreamId): StreamId | undefined {
-  const partition = partitionRef(name)?.partition;
-  return partition ? idAfter(id, -partition) : undefined;
-}
-
-function idAfter(id: SuperStreamId | StreamId, distance: number): StreamId {
-  const number = BigInt.asUintN(ID_BITS, BigInt(`0x${id}`) + BigInt(distance));
+  const number = BigInt.asUintN(ID_BITS, BigInt(`0x${id}`) + BigInt(partition + 1));
   return streamId(number.toString(16).padStart(ID_BITS / 4, '0'));
 }
 

@@ -20,6 +20,7 @@ import { recordsAt } from '../../wire/record-list.ts';
 import type { ReleaseStep } from '../delayed/delayed-table.ts';
 import { DelayedRows } from '../delayed/delayed-table.ts';
 import { RoutingRecordTable } from '../exchanges/routing-record-table.ts';
+import { partitionUseOf } from '../groups/partition-use.ts';
 import type { LatestCommit, StreamCommit } from '../read/latest-commit.ts';
 import type { RetentionMoment, SegmentRetention } from '../segments/segment-retention.ts';
 import { SegmentTable } from '../segments/segment-table.ts';
@@ -133,6 +134,8 @@ export class CommitWriter {
       return outcomes;
     } catch (error) {
       this.#cachedVersion = undefined;
+      // Retention may have read a change of a group that is now rolled back.
+      partitionUseOf(this.#database).clear();
       throw error;
     } finally {
       this.#lastStored = undefined;

@@ -16,8 +16,8 @@ export const DOWNTIME_MUTATIONS: readonly Mutation[] = [
   }),
   mutation('downtime-ends-hold', 'counts a stop towards the inactivity of a group', {
     file: 'lib/aws/groups/list-groups.ts',
-    find: 'endOfDisuse(await uptime, sinceMs, inactiveAfterMs)',
-    replace: '(await uptime, sinceMs + inactiveAfterMs)',
+    find: 'endOfDisuse(known, sinceMs, inactiveAfterMs)',
+    replace: 'sinceMs + inactiveAfterMs',
   }),
   mutation('downtime-ends-stream', 'counts a stop towards the deletion of a stream', {
     file: 'lib/core/log/expiry.ts',

@@ -1,7 +1,7 @@
 /**
  * Records in one partition's group that a lease runs in another partition, so that a reader of that group need not read
- * them all. A retried request relies on this to find its claim (SPEC S2), and retention to see that the group is in use
- * (SPEC T30).
+ * them all. A retried request relies on this to find its claim (SPEC S2), and the retention of 0.10.0 to see that the
+ * group is in use (SPEC T30).
  */
 
 import { nextStructure } from '../../../core/groups/plan-maintenance.ts';
@@ -37,7 +37,8 @@ export async function flagDiversion(
 }
 
 /**
- * Under `inactive_after`, flags the lease in the first partition, which the retention of every partition reads. `known`
+ * Under `inactive_after`, flags the lease in the first partition. The retention of 0.10.0, which may run on the same
+ * table, reads no other partition, and would remove unread messages during a claim without this copy. `known`
  * is the group of any partition, and saves a read if it is that of the first.
  */
 export async function flagUse(
