@@ -17,6 +17,8 @@ export interface Context {
   readonly chance: Chance;
   /** Consumers acknowledge everything at once. */
   isHealthy: boolean;
+  /** Consumers postpone everything at once. */
+  readonly isDown: boolean;
   log(event: string, details?: unknown): void;
   /** Fails the run from a background task. */
   fail(error: unknown): void;
@@ -55,19 +57,20 @@ function receive({ ledger, log }: Context, consumer: string, texts: string[]): s
   return ids;
 }
 
-function work({ server, chance, isHealthy }: Context): Promise<void> {
-  return server.time.sleep(isHealthy ? 0 : pick(chance, [0, 0, 70, 900]));
+function work({ server, chance, isHealthy, isDown }: Context): Promise<void> {
+  return server.time.sleep(isHealthy || isDown ? 0 : pick(chance, [0, 0, 70, 900]));
 }
 
 /** A failure may take its successors with it, so those are only returned (SPEC S13, S24). */
 function judge(
-  { kind, ledger, chance, isHealthy }: Context,
+  { kind, ledger, chance, isHealthy, isDown }: Context,
   ids: string[],
   { failures, claimed = ledger.settings },
 ) {
   const isOneSequence = [claimed, ledger.settings].some(({ ordering }) => ordering === 'stream');
   const failedKeys = new Set();
   return ids.map((id): Verdict => {
+    if (isDown) return 'delay';
     const key = isOneSequence ? 'all' : ledger.entry(id).message.key;
     if (kind === 'group' && key && failedKeys.has(key)) return 'return';
     if (isHealthy || chance.percent(35)) return 'ack';

@@ -32,7 +32,10 @@ if (REPLAYED) {
 } else {
   const cases = SEEDS.flatMap(casesOf);
   const byRow = [...Map.groupBy(cases, ({ row }) => row).values()];
-  const selected = byRow.flatMap((stores, at) => variantsFor(at, stores));
+  const selected = byRow.flatMap((stores, at) =>
+    // Each store finds the parked rows in its own way.
+    stores[0].hasOutage ? stores : variantsFor(at, stores),
+  );
 
   for (const one of [...selected, ...(IS_FULL ? [] : RARE.map(caseNamed))]) {
     test(`${one.name}: every message arrives in time or is accounted for`, async () => {

@@ -41,6 +41,12 @@ export class Partition {
     return this.ids.indexOf(id) < first;
   }
 
+  async totals() {
+    const { groups, log } = this.#server.components;
+    const { streamId } = await log.tail(this.stream);
+    return (await groups.load(streamId, 'workers')).state.totals;
+  }
+
   async deadIds(): Promise<string[]> {
     const { items } = await ok(this.#server, `GET ${this.groupPath}/deliveries?status=dead`);
     return items.map(({ offset }) => this.ids[offset]);
