@@ -293,6 +293,30 @@ Resources:
           MetricValue: $.oldest_seconds
           Unit: Seconds
 
+  RetentionHeldMaintain:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: MaintainLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      FilterPattern: '{ $.event = "retention_held" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: RetentionHeldSeconds
+          MetricValue: $.held_seconds
+          Unit: Seconds
+
+  RetentionHeldAssist:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: AssistLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-assist
+      FilterPattern: '{ $.event = "retention_held" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: RetentionHeldSeconds
+          MetricValue: $.held_seconds
+          Unit: Seconds
+
   ServerErrorsAlarm:
     Type: AWS::CloudWatch::Alarm
     Properties:
@@ -523,6 +547,21 @@ Resources:
       EvaluationPeriods: 3
       Threshold: 600000
       ComparisonOperator: GreaterThanThreshold
+      TreatMissingData: notBreaching
+      AlarmActions: [!Ref AlarmTopic]
+
+  RetentionHeldAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: varve-${sls:stage}-retention-held
+      AlarmDescription: Unfinished messages keep a stream at over twice its limit. No data is lost, but storage grows. Run varve status, which names the ways out.
+      Namespace: Varve/${sls:stage}
+      MetricName: RetentionHeldSeconds
+      Statistic: Maximum
+      Period: 300
+      EvaluationPeriods: 1
+      Threshold: 3600
+      ComparisonOperator: GreaterThanOrEqualToThreshold
       TreatMissingData: notBreaching
       AlarmActions: [!Ref AlarmTopic]
 

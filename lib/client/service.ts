@@ -24,6 +24,18 @@ export interface Overview {
   }[];
 }
 
+export interface DiskState {
+  readonly refuses_publishes: boolean;
+  /** Present for a data folder. */
+  readonly free_bytes?: number;
+  /** The space to free or add, so that the waiting dead letters and publishes fit. */
+  readonly needed_bytes: number;
+  /** The dead letters that wait for space. */
+  readonly dead_letters: number;
+  /** False if not all of them were measured, so that both figures are too low. */
+  readonly complete: boolean;
+}
+
 export class Service {
   readonly #root: Resource;
 
@@ -38,6 +50,11 @@ export class Service {
 
   overview(): Promise<Overview> {
     return this.#root.at('v1', 'overview').call('GET');
+  }
+
+  /** Whether the server refuses publishes for lack of space. Needs no scope. */
+  disk(): Promise<DiskState> {
+    return this.#root.at('v1', 'disk').call('GET');
   }
 
   whoami(): Promise<{

@@ -5,6 +5,7 @@
 
 import type { DatabaseSync } from 'node:sqlite';
 import type { Clock } from '../ports/clock.ts';
+import type { Disk } from '../ports/disk.ts';
 import type { Maintenance } from '../ports/maintenance.ts';
 import type { Meter } from '../ports/meter.ts';
 import { isDiskFull } from '../ports/store-error.ts';
@@ -44,7 +45,7 @@ import { LogReader } from './streams/log-reader.ts';
 import { recordMarkedRestore } from './streams/restore-mark.ts';
 import { SuperStreamTable } from './super-streams/super-stream-table.ts';
 import { AdaptiveWriter } from './writer/adaptive-writer.ts';
-import { withDiskWatch } from './writer/disk-watch.ts';
+import { DiskWatch } from './writer/disk-watch.ts';
 import { createInlineWriter, type StoreWriter } from './writer/store-writer.ts';
 import { startThreadWriter } from './writer/thread-writer.ts';
 
@@ -97,12 +98,15 @@ export async function openFolder(options: FolderOptions): Promise<EmbeddedStore>
     const reading = openReadOnly(lock.location);
     resources.defer(() => reading.close());
     await requireMatchingFiles(reading, folder);
+    const disk = new DiskWatch({ writer, reading, folder, clock: options.clock });
     const packing = {
       ...openPacking(lock.location, reading, options),
-      ...createMetrics(reading, options),
+      ...createMetrics(reading, disk, options),
       ballast,
+      refusesPublishes: (): boolean => disk.space().missingForPublish > 0,
     };
-    return assemble({ writer, sweeper, latest, reading, packing, resources }, options);
+    const parts = { writer: disk, sweeper, latest, reading, packing, resources };
+    return { ...assemble(parts, options), disk };
   } catch (error) {
     await resources.disposeAsync();
     throw error;
@@ -152,7 +156,11 @@ interface FaultCounts {
   damaged(): void;
 }
 
-function createMetrics(reading: DatabaseSync, { meter, folder }: FolderOptions): FaultCounts {
+function createMetrics(
+  reading: DatabaseSync,
+  disk: Disk,
+  { meter, folder }: FolderOptions,
+): FaultCounts {
   const lost = meter?.counter({
     name: 'varve_lost_objects_total',
     help: 'Reads that met a missing segment file or skipped damage.',
@@ -168,6 +176,14 @@ function createMetrics(reading: DatabaseSync, { meter, folder }: FolderOptions):
       kind: 'gauge',
     },
     () => diskSpace(folder).free,
+  );
+  meter?.reading(
+    {
+      name: 'varve_disk_full',
+      help: '1 while the server refuses publishes for lack of space.',
+      kind: 'gauge',
+    },
+    () => Number(disk.space().missingForPublish > 0),
   );
   meter?.reading(
     {
@@ -249,8 +265,7 @@ function openUptime(
 function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedStore {
   const { clock, telemetry } = options;
   const { sweeper, latest, reading, packing, resources } = dependencies;
-  const watched = withDiskWatch(dependencies.writer);
-  const uptime = openUptime({ writer: watched, reading, packing }, options);
+  const uptime = openUptime(dependencies, options);
   const writer = uptime.guardedWriter();
   const lost = (error: Error) => {
     packing?.lost();
@@ -307,7 +322,6 @@ function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedSto
       closing: closing.signal,
       segmentOpened: () => maintenance.request(),
     }),
-    checkWrites: watched.checkWrites,
     maintenance,
     async close() {
       if (closing.signal.aborted) return;

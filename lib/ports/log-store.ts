@@ -36,6 +36,8 @@ export interface Append extends Omit<AppendCommand, 'count' | 'bytesFrom' | 'val
   readonly ifRevision?: number;
   /** Set when appending to an exchange's delay scope: the messages are released to this exchange. */
   readonly heldFor?: ExchangeDestination;
+  /** Dead letters whose source frees no storage until they are stored. They may use part of a disk's reserve (SPEC FD27). */
+  readonly isDeadLetter?: true;
 }
 
 /** A whole chunk, even if the reader requested only part of it. */

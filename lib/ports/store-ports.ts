@@ -3,6 +3,7 @@
 import type { Catalog } from './catalog.ts';
 import type { Clock } from './clock.ts';
 import type { Consumers } from './consumers.ts';
+import type { Disk } from './disk.ts';
 import type { Exchanges } from './exchanges.ts';
 import type { Groups } from './groups.ts';
 import type { Layout } from './layout.ts';
@@ -32,8 +33,8 @@ export interface StorePorts {
   readonly smallItems: SmallItems;
   readonly layout: Layout;
   readonly uptime: UptimeStore;
-  /** Rejects while the disk fails every write. Absent from a store without a disk. */
-  readonly checkWrites?: (() => Promise<void>) | undefined;
+  /** Absent from a store without a disk. */
+  readonly disk?: Disk | undefined;
 }
 
 export interface StoreDependencies {

@@ -57,7 +57,7 @@ export function createComponents(dependencies: ComponentDependencies): Component
     scheduleAlarm: new DueAlarm(clock),
     layout: store.layout,
     uptime: store.uptime,
-    checkWrites: store.checkWrites,
+    disk: store.disk,
     groupWatches,
     receiveBatchers: new ReceiveBatchers({
       layout: store.layout,

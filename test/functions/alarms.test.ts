@@ -118,11 +118,11 @@ test('MO1: a job that fails as a whole is one fault, and a throttled call is non
 });
 
 describe('the alarms', { timeout: 60_000 }, () => {
-  test('MO1 MO2: each has a metric in an incident, and those of a handler name its group or queue', async () => {
+  test('MO1 MO2 MO4: each has a metric in an incident, and those of a handler name its group or queue', async () => {
     await using hook = await startFailingHook();
     const stage = await startStage();
     const { request, invoke, lines } = stage;
-    await request('PUT streams/orders');
+    await request('PUT streams/orders', { max_length: 1, segment_max_bytes: 1 });
     await request('PUT streams/orders/groups/billing', { backoff: { base: '1h', cap: '1h' } });
     await request('PUT queues/mail', { delivery_limit: 0 });
     for (const path of ['streams/orders', 'streams/orders', 'streams/orders', 'queues/mail'])
@@ -153,6 +153,8 @@ describe('the alarms', { timeout: 60_000 }, () => {
 
     stage.aheadMs = 7_200_000;
     await invoke('deliver', {}, 5_300);
+    await invoke('maintain');
+    expect(breaches(lines)['retention-held']).toMatchObject({ ...billing, actual: 3 });
     vi.spyOn(stage.table, 'update').mockRejectedValue(new Error('broken'));
     await request('POST streams/orders/messages', { id: 2 }, /^5/);
 

@@ -9,6 +9,8 @@ import {
   agesWithUptime,
   evaluateSegment,
   groupRecheckMs,
+  type LastingHold,
+  lastingHoldOf,
   nextRetentionMs,
   type RetentionInput,
 } from '../../core/log/retention.ts';
@@ -42,6 +44,7 @@ export interface RetainedStream extends Retained {
   readonly expiresMs?: number | undefined;
   /** `max_age` waits, because the clock is in doubt. */
   readonly isWaiting?: boolean;
+  readonly lastingHold?: LastingHold | undefined;
   /** The tail's new work version, if `first` advanced. */
   readonly workVersion?: number;
 }
@@ -76,7 +79,7 @@ export async function retainStream(
   throw unavailableError(`retention conflicted with other updates ${ATTEMPTS_MAX} times`);
 }
 
-interface Drop extends Pick<RetainedStream, 'expiresMs' | 'isWaiting'> {
+interface Drop extends Pick<RetainedStream, 'expiresMs' | 'isWaiting' | 'lastingHold'> {
   readonly dropBelow: number;
   /** The inactive groups that have not finished the dropped messages. */
   readonly passed: readonly GroupName[];
@@ -94,7 +97,8 @@ export async function planDrop(
   let dropBelow = 0;
   if (max_age === null && max_length === null && max_length_bytes === null)
     return { dropBelow, passed: [] };
-  const free: RetentionInput = { settings: effective, next, bytes, nowMs, holders: [] };
+  const { first } = tail;
+  const free: RetentionInput = { settings: effective, first, next, bytes, nowMs, holders: [] };
   let complete: RetentionInput | undefined;
   let dropped = 0;
   const drop = (): Drop => {
@@ -116,6 +120,7 @@ export async function planDrop(
         ...drop(),
         expiresMs: nextRetentionMs(verdict, nowMs + groupRecheckMs(context.maintainEveryMs)),
         isWaiting: verdict.why === 'clock',
+        lastingHold: lastingHoldOf(verdict),
       };
     }
     dropBelow = segment.end;

@@ -1,7 +1,9 @@
 /** Shows a diagnosis. */
 import type { VNode } from 'preact';
-import type { Finding } from '../../health/diagnosis.ts';
+import { commandLine } from '../../health/command-line.ts';
+import type { Finding, Remedy } from '../../health/diagnosis.ts';
 import { Badge } from '../shared/layout.tsx';
+import { BASE_URL } from '../shared/session.ts';
 
 export function Findings({ findings }: { findings: readonly Finding[] }): VNode {
   if (findings.length === 0) return <Badge tone="good">healthy</Badge>;
@@ -21,13 +23,50 @@ export function Advice({ findings }: { findings: readonly Finding[] }): VNode {
   return (
     <>
       {findings.map(
-        ({ tone, advice }) =>
-          advice && (
+        ({ tone, advice, remedies }) =>
+          advice &&
+          (remedies ? (
+            <div key={advice} class={`notice advice ${tone}`}>
+              {advice}.
+              <Remedies
+                title="Without losing a message"
+                remedies={remedies.filter((one) => !one.removesMessages)}
+              />
+              <Remedies
+                title="By removing messages"
+                remedies={remedies.filter((one) => one.removesMessages)}
+              />
+            </div>
+          ) : (
             <p key={advice} class={`notice advice ${tone}`}>
               {advice}.
             </p>
-          ),
+          )),
       )}
     </>
+  );
+}
+
+function Remedies({
+  title,
+  remedies,
+}: {
+  title: string;
+  remedies: readonly Remedy[];
+}): VNode | null {
+  if (remedies.length === 0) return null;
+  return (
+    <div class="remedies">
+      <strong>{title}</strong>
+      <ul>
+        {remedies.map(({ text, command }) => (
+          <li key={text}>
+            {text}
+            {command ? ': ' : '.'}
+            {command && <code>{commandLine(command, ['--url', BASE_URL])}</code>}
+          </li>
+        ))}
+      </ul>
+    </div>
   );
 }

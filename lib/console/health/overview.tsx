@@ -3,6 +3,7 @@
 import type { VNode } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
 import { diagnoseClients, severity, stateOf } from '../../health/diagnosis.ts';
+import { diagnoseDisk, loadFullDisk } from '../../health/storage.ts';
 import { Create } from '../editing/resources.tsx';
 import { Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
@@ -74,6 +75,7 @@ export function Overview({ only }: { only?: Kind }): VNode {
         {only !== 'queues' && <Create kind="stream" />}
         {only !== 'streams' && <Create kind="queue" />}
       </Heading>
+      <FullDisk />
       {isSurveyed && !only && <DroppedPublishes />}
       <Await value={loaded}>
         {({ sections, isComplete }) =>
@@ -91,6 +93,11 @@ export function Overview({ only }: { only?: Kind }): VNode {
       </Await>
     </>
   );
+}
+
+function FullDisk(): VNode | null {
+  const { data: disk } = usePoll(() => loadFullDisk(client), [], SURVEY_EVERY);
+  return disk ? <Advice findings={[diagnoseDisk(disk)]} /> : null;
 }
 
 function DroppedPublishes(): VNode | null {

@@ -1,12 +1,6 @@
 /** Loads the rows of the overview. The partitions of a super stream share one row. */
 
-import {
-  diagnoseCache,
-  diagnoseFailure,
-  type Finding,
-  mqttRoleOf,
-  severity,
-} from '../../health/diagnosis.ts';
+import { diagnoseFailure, type Finding, mqttRoleOf, severity } from '../../health/diagnosis.ts';
 import { loadEach, optional } from '../../health/loading.ts';
 import { partitionOwners } from '../../health/topology.ts';
 import { loadQueue } from '../queues/queue-status.ts';
@@ -134,35 +128,40 @@ function problemsOf(parent: readonly [string, string], groups: readonly GroupSta
     }));
 }
 
+function ownProblems(name: string, findings: readonly Finding[] = []): Problem[] {
+  return findings.length > 0 ? [{ name, link: href(['streams', name]), findings }] : [];
+}
+
 async function streamRow(name: string, signal: AbortSignal): Promise<Row> {
-  const { info, groups, samples } = await loadStream(name, signal);
+  const { info, findings, groups, samples } = await loadStream(name, signal);
   const path = ['streams', name] as const;
   const link = href(path);
-  const findings = diagnoseCache(info);
-  const own = findings.length > 0 ? [{ name, link, findings }] : [];
   return {
     id: info.stream_id,
     name,
     link,
     samples,
-    problems: [...own, ...problemsOf(path, groups)],
+    problems: [...ownProblems(name, findings), ...problemsOf(path, groups)],
   };
 }
 
-/** A partition can also have groups of its own, which are checked on the `suspects`. */
+/** A partition can also have problems and groups of its own, which are checked on the `suspects`. */
 async function superStreamRow(
   name: string,
   suspects: readonly string[],
   signal: AbortSignal,
 ): Promise<Row> {
-  const { info, groups, samples } = await loadSuperStream(name, signal);
+  const { info, groups, samples, overLimit } = await loadSuperStream(name, signal);
   const path = ['super-streams', name] as const;
-  const own = await loadEach(suspects, signal, async (stream) => {
+  const own = await loadEach([...new Set([...suspects, ...overLimit])], signal, async (stream) => {
     const status = await optional(loadStream(stream, signal));
-    return problemsOf(
-      ['streams', stream],
-      status?.groups.filter((one) => !groups.some((shared) => shared.name === one.name)) ?? [],
+    const ownGroups = status?.groups.filter(
+      (one) => !groups.some((shared) => shared.name === one.name),
     );
+    return [
+      ...ownProblems(stream, status?.findings),
+      ...problemsOf(['streams', stream], ownGroups ?? []),
+    ];
   });
   const problems = [...problemsOf(path, groups), ...own.flat()];
   return {

@@ -4,7 +4,7 @@ import { diagnose, severity } from '../../health/diagnosis.ts';
 export type Kind = 'streams' | 'queues';
 
 const GAUGES = {
-  streams: /^varve_group_(\w+)(\{stream="((?:[^"\\]|\\.)*)",group=.*\}) (\S+)$/gm,
+  streams: /^varve_(?:group|stream)_(\w+)(\{stream="((?:[^"\\]|\\.)*)"(?:,group=.*)?\}) (\S+)$/gm,
   queues: /^varve_queue_(\w+)(\{queue="(.*)"\}) (\S+)$/gm,
 };
 
@@ -25,7 +25,12 @@ export function troubledNames(kind: Kind, metrics: string): string[] {
     );
     // Offline MQTT sessions would crowd out real problems.
     const isOffline = kind === 'queues' && name.startsWith('mqtt.') && gauge('members') === 0;
-    const rank = Math.max(isOffline ? 0 : severity(findings), gauge('recent_drop'));
+    const isOverLimit = lines.some((line) => line[1] === 'retention_held_seconds');
+    const rank = Math.max(
+      isOffline ? 0 : severity(findings),
+      gauge('recent_drop'),
+      Number(isOverLimit),
+    );
     return { name, rank };
   });
   return [

@@ -2,6 +2,7 @@
 import type { QueueInfo } from '../../client/connect.ts';
 import { diagnoseQueue, type Finding } from '../../health/diagnosis.ts';
 import { collect, optional } from '../../health/loading.ts';
+import { diagnoseExcess, loadQueueExcess } from '../../health/storage.ts';
 import { deadLetterQueues, LISTED_MAX } from '../../health/topology.ts';
 import { record, type Sample, stalledMs } from '../health/history.ts';
 import { cached } from '../shared/polling.ts';
@@ -22,7 +23,10 @@ export async function loadQueue(name: string): Promise<QueueStatus> {
   return {
     info,
     isDeadLetterQueue,
-    findings: diagnoseQueue(info, isDeadLetterQueue, stalledMs(id, finished, depth)),
+    findings: [
+      ...diagnoseQueue(info, isDeadLetterQueue, stalledMs(id, finished, depth)),
+      ...diagnoseExcess(info, await loadQueueExcess(client, info)),
+    ],
     samples: record(id, { published, finished, size: depth, lag }),
   };
 }

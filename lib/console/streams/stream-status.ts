@@ -1,8 +1,10 @@
 /** Loads a stream or super stream with its readers, and records a sample for the plots. */
 import type { ConsumerInfo, GroupInfo, StreamInfo } from '../../client/connect.ts';
 import { backlogOf } from '../../health/backlog.ts';
-import { diagnoseGroup, type Finding } from '../../health/diagnosis.ts';
+import { diagnoseCache, diagnoseGroup, type Finding } from '../../health/diagnosis.ts';
 import { loadEach, optional } from '../../health/loading.ts';
+import { diagnoseExcess } from '../../health/storage.ts';
+import { partitionOwners } from '../../health/topology.ts';
 import { digest, extended, record, type Sample, stalledMs } from '../health/history.ts';
 import { cached } from '../shared/polling.ts';
 import { client, clientWith } from '../shared/session.ts';
@@ -14,6 +16,8 @@ export type GroupStatus = GroupInfo & { readonly findings: readonly Finding[] };
 
 export interface StreamStatus {
   readonly info: StreamInfo;
+  /** The stream's own problems. */
+  readonly findings: readonly Finding[];
   readonly groups: readonly GroupStatus[];
   readonly consumers: readonly ConsumerInfo[];
   readonly samples: readonly Sample[];
@@ -57,6 +61,18 @@ function observe(
   return { groups, samples };
 }
 
+async function diagnoseStream(info: StreamInfo): Promise<Finding[]> {
+  const {
+    name,
+    retention: { excess },
+  } = info;
+  const owners = excess && (await cached('partitions', () => partitionOwners(client)));
+  return [
+    ...diagnoseCache(info),
+    ...diagnoseExcess({ name, superStream: owners?.get(name) }, excess),
+  ];
+}
+
 export async function loadStream(stream: string, signal: AbortSignal): Promise<StreamStatus> {
   const info = await client.stream(stream).describe();
   const groups = await loadEach(info.groups.slice(0, READERS_MAX), signal, (name) =>
@@ -65,7 +81,12 @@ export async function loadStream(stream: string, signal: AbortSignal): Promise<S
   signal.throwIfAborted();
   const consumers = await Array.fromAsync(client.stream(stream).consumers({ limit: READERS_MAX }));
   const counts = { id: info.stream_id, source: stream, published: info.next, size: info.bytes };
-  return { info, consumers, ...observe(counts, groups, consumers) };
+  return {
+    info,
+    consumers,
+    findings: await diagnoseStream(info),
+    ...observe(counts, groups, consumers),
+  };
 }
 
 export async function loadSuperStream(superStream: string, signal: AbortSignal) {
@@ -87,6 +108,8 @@ export async function loadSuperStream(superStream: string, signal: AbortSignal) 
   return {
     info,
     sizes,
+    /** The partitions that are held at over twice their limit. */
+    overLimit: partitions.filter(({ retention }) => retention.excess).map(({ name }) => name),
     ...observe({ id: info.super_stream_id, source: superStream, published, size }, groups),
   };
 }

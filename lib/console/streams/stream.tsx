@@ -1,7 +1,6 @@
 /** One stream, with tabs for its messages, readers, storage and settings. */
 
 import type { VNode } from 'preact';
-import { diagnoseCache } from '../../health/diagnosis.ts';
 import { bytes, count } from '../../health/units.ts';
 import { Edit } from '../editing/resources.tsx';
 import { GroupTable, StoppedGroups } from '../groups/group.tsx';
@@ -39,7 +38,7 @@ export function StreamView({
           const restore = info.restores?.at(-1);
           return (
             <>
-              <Advice findings={diagnoseCache(info)} />
+              <Advice findings={status.findings} />
               {tab !== 'readers' && (
                 <StoppedGroups parent={['streams', name]} groups={status.groups} />
               )}

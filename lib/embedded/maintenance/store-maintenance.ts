@@ -31,6 +31,7 @@ export interface PackingDependencies {
   readonly sample: Pick<HistorySample, 'error'>;
   /** Throws if disk space is low. Packing needs space before it frees any. */
   checkSpace(): void;
+  refusesPublishes?(): boolean;
   readonly ballast?: Pick<Ballast, 'adjust'>;
   /** Called when sampling or packing finds corrupt or missing messages. */
   damaged?(): void;
@@ -146,6 +147,7 @@ class MaintenanceRun {
       return 0;
     });
     if (!this.#signal.aborted) await this.#attempt(() => this.#expireKeys());
+    if (!this.#signal.aborted) await this.#attempt(() => this.#scheduleLengthLimits());
     let [retained, packed] = [BEGINNING, BEGINNING];
     // Advances only after packing, which takes about a second, so that frequent rechecks cannot starve packing.
     let dueByMs = clock.nowMs();
@@ -193,6 +195,13 @@ class MaintenanceRun {
     }
   }
 
+  /** On a full disk, no publish can open the segment that would apply them (SPEC FD32). */
+  async #scheduleLengthLimits(): Promise<number> {
+    const { writer, clock, packing } = this.#dependencies;
+    if (packing?.refusesPublishes?.()) await writer.call('scheduleLengthLimits', clock.nowMs());
+    return 0;
+  }
+
   /** The sweeper deletes them, in steps between commits. */
   async #expireKeys(): Promise<number> {
     const { keys, writer, clock } = this.#dependencies;
@@ -219,9 +228,11 @@ class MaintenanceRun {
   }
 
   async #retain({ streamId, name }: DueStream): Promise<number> {
-    const { writer, clock, changed } = this.#dependencies;
+    const { writer, clock, changed, telemetry } = this.#dependencies;
     const retained = await writer.call('retain', streamId, { nowMs: clock.nowMs() });
     changed(name);
+    if (retained?.lastingHold)
+      telemetry?.warn('retention_held', { stream: name, ...retained.lastingHold });
     if (retained !== undefined && retained.dropped > 0) this.#trimmed.add(streamId);
     return 1;
   }

@@ -25,6 +25,7 @@ import type { LatestCommit, StreamCommit } from '../read/latest-commit.ts';
 import type { RetentionMoment, SegmentRetention } from '../segments/segment-retention.ts';
 import { SegmentTable } from '../segments/segment-table.ts';
 import { createCache } from '../shared/cache.ts';
+import { type SpaceNeed, spaceNeedOf } from '../sqlite/disk-space.ts';
 import { toStoreError } from '../sqlite/sqlite-error.ts';
 import { transact } from '../sqlite/transaction.ts';
 import type { PlacedChunk } from '../streams/run-table.ts';
@@ -40,8 +41,8 @@ const PUBLISHERS_CACHED_MAX = 16_384;
 
 export interface CommitWriterDependencies {
   readonly retention: SegmentRetention;
-  /** Throws if there is too little disk space for this many bytes. */
-  checkSpace(bytes: number): void;
+  /** Throws if there is too little disk space for the appends. */
+  checkSpace(need: SpaceNeed): void;
   /** Minimum logical size of a segment to pack. */
   readonly packBytesMin: number;
   /** Called when a commit is durable, with the last stream that it changed. */
@@ -124,7 +125,7 @@ export class CommitWriter {
     work: () => Outcomes,
   ): Outcomes {
     const { checkSpace, committed } = this.#dependencies;
-    checkSpace(appends.reduce((sum, { batch }) => sum + batch.records.length, 0));
+    checkSpace(spaceNeedOf(appends));
     try {
       const outcomes = transact(this.#database, () => {
         this.#validateCaches();
@@ -233,7 +234,7 @@ export class CommitWriter {
             ...opened,
             stream,
             nowMs: Math.min(opened.nowMs, nowMs),
-          });
+          }).state;
     this.#streams.save(no, kept);
     if (kept.next !== before?.state.next)
       this.#streams.expiry.changed(no, kept.settings, kept.timeMs);

@@ -8,6 +8,8 @@ import {
   agesWithUptime,
   evaluateSegment,
   groupRecheckMs,
+  type LastingHold,
+  lastingHoldOf,
   nextRetentionMs,
   planRetention,
 } from '../../core/log/retention.ts';
@@ -27,6 +29,12 @@ export interface RetentionMoment {
   readonly nowMs: number;
   /** The settings have just changed, so `max_age` does not wait. */
   readonly isChange?: boolean;
+}
+
+interface AppliedRetention {
+  /** The state to save, in which `first` may have advanced. */
+  readonly state: StreamState;
+  readonly lastingHold: LastingHold | undefined;
 }
 
 interface RetentionParts {
@@ -55,12 +63,12 @@ export class SegmentRetention {
     this.#groups = new GroupHolders(database);
   }
 
-  /** Returns the state to save, in which `first` may have advanced. */
-  apply(no: number, state: StreamState, moment: RetentionMoment): StreamState {
+  apply(no: number, state: StreamState, moment: RetentionMoment): AppliedRetention {
     const active = state.segment?.first ?? 0;
     const uptime = this.#uptime.current();
     const free = {
       ...moment,
+      first: state.first,
       settings: effectiveSettings(state.settings),
       isAgeInDoubt: !moment.isChange && isAgeInDoubt(uptime, moment.nowMs),
       uptime: agesWithUptime(moment.stream) ? uptime : undefined,
@@ -77,10 +85,11 @@ export class SegmentRetention {
       no,
       plan.kept && nextRetentionMs(plan.kept.verdict, moment.nowMs + this.#recheckMs),
     );
-    if (plan.dropBelow === undefined) return state;
+    const lastingHold = plan.kept && lastingHoldOf(plan.kept.verdict);
+    if (plan.dropBelow === undefined) return { state, lastingHold };
 
     this.#removals.addBelow(no, plan.dropBelow);
-    return applyTrim(state, offset(plan.dropBelow));
+    return { state: applyTrim(state, offset(plan.dropBelow)), lastingHold };
   }
 }
 
@@ -91,11 +100,18 @@ export class SegmentRetention {
 export class RetentionTable {
   readonly #put: StatementSync;
   readonly #add: StatementSync;
+  readonly #addLengthLimited: StatementSync;
   readonly #delete: StatementSync;
 
   constructor(database: DatabaseSync) {
     this.#put = database.prepare('INSERT OR REPLACE INTO retention VALUES (?, ?)');
     this.#add = database.prepare('INSERT OR IGNORE INTO retention VALUES (?, ?)');
+    // The pattern also finds the limits of a policy. A check that finds no limit does no harm.
+    this.#addLengthLimited = database.prepare(
+      `INSERT INTO retention SELECT no, ? FROM stream
+       WHERE first < segment_first AND settings GLOB '*max[-_]length*'
+       ON CONFLICT DO UPDATE SET due_ms = min(due_ms, excluded.due_ms)`,
+    );
     this.#delete = database.prepare('DELETE FROM retention WHERE stream = ?');
   }
 
@@ -108,5 +124,10 @@ export class RetentionTable {
   /** Keeps an existing row, which is never later. */
   add(no: number, dueMs: number): void {
     this.#add.run(no, dueMs);
+  }
+
+  /** For every stream that has a sealed segment and a limit on its length or bytes. */
+  addLengthLimited(dueMs: number): void {
+    this.#addLengthLimited.run(dueMs);
   }
 }

@@ -64,7 +64,7 @@ export class SegmentTable {
       `SELECT * FROM segment WHERE ${FROM} ORDER BY first LIMIT +:limit`,
     );
     this.#sealed = database.prepare(
-      `SELECT first, "end", bytes_through, last_ms FROM segment
+      `SELECT first, "end", bytes_through - bytes_before AS bytes, bytes_through, last_ms FROM segment
        WHERE ${FROM} AND first < :active ORDER BY first`,
     );
     this.#packable = database.prepare(
@@ -118,6 +118,7 @@ export class SegmentTable {
       yield {
         first: integerOf(row, 'first'),
         end: optionalNumber(row, 'end') ?? UNKNOWN_END,
+        bytes: optionalNumber(row, 'bytes'),
         bytesThrough: optionalNumber(row, 'bytes_through'),
         lastTimeMs: optionalNumber(row, 'last_ms'),
       };

@@ -54,7 +54,7 @@ export function transact<Result>(database: DatabaseSync, work: () => Result): Re
 }
 
 /** Like SQLite's own checkpoints, a failure leaves the commits in the log and must not fail the latest one. */
-function checkpoint(database: DatabaseSync): void {
+export function checkpoint(database: DatabaseSync): void {
   try {
     database.exec('PRAGMA wal_checkpoint(PASSIVE)');
   } catch {}

@@ -1,6 +1,7 @@
 /** Stream changes other than appends, each in one transaction. */
 import type { DatabaseSync } from 'node:sqlite';
 import { type Offset, offset, type StreamId, type StreamName } from '../../core/log/ids.ts';
+import type { LastingHold } from '../../core/log/retention.ts';
 import { effectiveSettings, type StreamSettings } from '../../core/log/settings.ts';
 import {
   applyFencingToken,
@@ -25,6 +26,10 @@ export interface SettingsChange {
   readonly settings: StreamSettings;
   readonly expected: number;
   readonly nowMs: number;
+}
+
+interface RetainedStream extends Retained {
+  readonly lastingHold?: LastingHold;
 }
 
 export interface StreamWriterDependencies {
@@ -105,15 +110,25 @@ export class StreamWriter {
   retain(
     streamId: StreamId,
     when: Pick<RetentionMoment, 'nowMs' | 'isChange'>,
-  ): Retained | undefined {
-    let outcome: Retained | undefined;
+  ): RetainedStream | undefined {
+    let outcome: RetainedStream | undefined;
     this.#change(streamId, ({ no, name: stream, state }) => {
       const { next, bytes } = state;
-      const kept = this.#dependencies.retention.apply(no, state, { stream, next, bytes, ...when });
-      outcome = { first: kept.first, dropped: kept.first - state.first };
+      const moment = { stream, next, bytes, ...when };
+      const { state: kept, lastingHold } = this.#dependencies.retention.apply(no, state, moment);
+      outcome = {
+        first: kept.first,
+        dropped: kept.first - state.first,
+        ...(lastingHold && { lastingHold }),
+      };
       return kept;
     });
     return outcome;
+  }
+
+  /** Makes retention due for the streams that otherwise get it only from the publish that opens a segment. */
+  scheduleLengthLimits(nowMs: number): void {
+    transact(this.#database, () => this.#due.addLengthLimited(nowMs));
   }
 
   /** False when that incarnation is gone already. */

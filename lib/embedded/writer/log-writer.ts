@@ -24,6 +24,7 @@ import { ScheduleTable } from '../schedules/schedule-table.ts';
 import { PackedSegments } from '../segments/packed-segment.ts';
 import { SegmentRetention } from '../segments/segment-retention.ts';
 import { SmallItemTable } from '../small-items/small-item-table.ts';
+import type { SpaceNeed } from '../sqlite/disk-space.ts';
 import { FORMAT_VERSION } from '../sqlite/schema.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { ExpiryWriter } from '../streams/expiry-writer.ts';
@@ -34,7 +35,7 @@ export interface LogWriterOptions
   extends RemovalOptions,
     Pick<CommitWriterDependencies, 'committed'> {
   /** Throws if there is too little disk space for appends. Deletions are not affected. */
-  checkSpace?(bytes: number): void;
+  checkSpace?(need: SpaceNeed): void;
   /** Minimum logical size of a segment to pack. If absent, nothing is packed. */
   readonly packBytesMin?: number;
   /** The interval between maintenance runs. Defaults to a minute. */
@@ -98,10 +99,8 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     swapSmallItems: smallItems.swap.bind(smallItems),
     dropScheduleWake: (wake: ScheduleWake) => transact(database, () => schedules.dropWake(wake)),
     saveSchedules: (writes: readonly ScheduleWrite[]) => {
-      const added = writes.flatMap(
-        ({ after, message, occurrence }) => (after && (message ?? occurrence)) ?? [],
-      );
-      if (added.length > 0) checkSpace(added.reduce((sum, { record }) => sum + record.length, 0));
+      const need = spaceNeedOfSchedules(writes);
+      if (need) checkSpace(need);
       return transact(database, () => writes.map((write) => schedules.save(write, delay)));
     },
     probeDisk: (): void => probeDisk(database),
@@ -116,6 +115,15 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     /** Runs one bounded step of reclaiming storage. Returns false if no work remains. */
     sweep: createSweep(database, removals, options.elapsedMs),
   };
+}
+
+/** Undefined if the writes add no message. */
+function spaceNeedOfSchedules(writes: readonly ScheduleWrite[]): SpaceNeed | undefined {
+  const added = writes.flatMap(
+    ({ after, message, occurrence }) => (after && (message ?? occurrence)) ?? [],
+  );
+  if (added.length === 0) return undefined;
+  return { bytes: added.reduce((sum, { record }) => sum + record.length, 0) };
 }
 
 /** Rewrites and syncs one page, without changing it. */

@@ -68,6 +68,7 @@ function rareFields(append: Append): RareFields | undefined {
     ...(fencingToken !== undefined && { fencingToken }),
     ...(ifStreamId && { ifStreamId }),
     ...(append.capacity && { capacity: append.capacity }),
+    ...(append.isDeadLetter && { isDeadLetter: true }),
     ...(delays && { delays }),
     ...(recordedBefore && { recordedBefore }),
     ...(records && { records }),

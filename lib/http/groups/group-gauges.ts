@@ -4,6 +4,7 @@ import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Components } from '../../services/components.ts';
 import {
   type GroupSurvey,
+  type SurveyedExcess,
   type SurveyedGroup,
   type SurveyedQueue,
   surveyGroups,
@@ -143,6 +144,11 @@ export class GroupGauges {
           value: value(queue),
         })),
       );
+    for (const kind of ['stream', 'queue'] as const) {
+      const name = `varve_${kind}_retention_held_seconds`;
+      const help = `Age of the oldest held segment, while the ${kind} keeps over twice its limit.`;
+      meter.readings({ name, help, labels: [kind], kind: 'gauge' }, () => this.#heldSeconds(kind));
+    }
     meter.reading(
       {
         name: 'varve_groups_not_shown',
@@ -167,7 +173,7 @@ export class GroupGauges {
   }
 
   async #survey({ components, telemetry, takeTurn, pricing }: RefreshDependencies): Promise<void> {
-    const survey: GroupSurvey = { groups: [], queues: [], isComplete: false };
+    const survey: GroupSurvey = { groups: [], queues: [], excesses: [], isComplete: false };
     this.#shown ??= survey;
     try {
       await surveyGroups(components, survey, { streamsMax: STREAMS_MAX[pricing], takeTurn });
@@ -177,6 +183,12 @@ export class GroupGauges {
       this.#shown = survey;
       this.#looking = undefined;
     }
+  }
+
+  #heldSeconds(kind: SurveyedExcess['kind']): readonly LabelledValue<string>[] {
+    return (this.#shown?.excesses ?? [])
+      .filter((excess) => excess.kind === kind)
+      .map(({ name, ageMs }) => ({ labels: { [kind]: name }, value: ageMs / 1_000 }));
   }
 
   #values(value: (group: SurveyedGroup) => number): readonly LabelledValue<'stream' | 'group'>[] {

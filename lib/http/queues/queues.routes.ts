@@ -35,6 +35,7 @@ import {
 } from '../../services/queues/manage-queue.ts';
 import { publishToQueue } from '../../services/queues/publish-to-queue.ts';
 import { deleteQueue } from '../../services/queues/queue-catalog.ts';
+import { describeQueueRetention } from '../../services/queues/queue-retention.ts';
 import { discardFromQueue, getFromQueue, purgeQueue } from '../../services/queues/take-waiting.ts';
 import { invalid, queueNotFound } from '../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
@@ -66,6 +67,7 @@ import {
 } from '../publish/publish.schemas.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
 import type { Json } from '../schemas/lazy.ts';
+import { retentionExcess, serializeExcess } from '../segments/segment.schemas.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import {
   accepted,
@@ -187,6 +189,24 @@ export const queueRoutes: readonly Route[] = [
         ...(await serializeTopKeys(components, [queue])),
         ...serializeFailingHead(queue.failingHead, principal),
       };
+    },
+  }),
+  defineRoute({
+    id: 'getQueueRetention',
+    method: 'GET',
+    path: `${PATH}/retention`,
+    permission: 'read',
+    tag,
+    summary: 'Check what keeps a queue’s storage',
+    description:
+      'Names the oldest unsettled message if it keeps more than twice `max_length_bytes`, in more than two segments. Does not count as use for `expires`.',
+    response: cacheableJson('The excess, if there is one.', () =>
+      z.object({ excess: retentionExcess().optional() }),
+    ),
+    errors,
+    async handle({ components, params }) {
+      const { excess, holds } = await describeQueueRetention(components, params.queue);
+      return excess ? { excess: serializeExcess(excess, holds) } : {};
     },
   }),
   defineRoute({

@@ -1,9 +1,12 @@
 /** Schemas and serializers for segments and retention status (SPEC T1-T8). */
 
 import * as z from 'zod';
+import type { Excess } from '../../core/log/retention.ts';
+import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { SegmentEntry } from '../../ports/log-store.ts';
+import { type HoldingMessage, WAITS, waitText } from '../../services/segments/explain-holds.ts';
 import type { RetentionExplanation } from '../../services/segments/explain-retention.ts';
-import { lazy } from '../schemas/lazy.ts';
+import { type Json, lazy } from '../schemas/lazy.ts';
 import { offsetValue, timeValue } from '../schemas/log-values.ts';
 
 const segmentObject = lazy(() =>
@@ -44,6 +47,41 @@ export const holder = lazy(() =>
     .meta({ id: 'RetentionHolder', description: 'A group that blocks retention.' }),
 );
 
+const holdingMessage = lazy(() =>
+  z.object({
+    group: z.string().optional().describe('Absent for a queue.'),
+    offset: offsetValue('The first unfinished message.'),
+    waits_for: z.enum(WAITS).describe('`repair` means that the record of the group is damaged.'),
+    until: timeValue('The end of the lease, or the time of the retry').optional(),
+    why: z.string().describe('What the message waits for, in words.'),
+    refused_by: z
+      .array(z.string())
+      .optional()
+      .describe('The destinations that refuse the dead letters.'),
+  }),
+);
+
+export const retentionExcess = lazy(() =>
+  z
+    .object({
+      setting: z
+        .enum(['max_age', 'max_length', 'max_length_bytes'])
+        .describe('The limit that is exceeded furthest.'),
+      limit: z.int().min(0).describe('Its value, in milliseconds, messages or bytes.'),
+      actual: z.int().min(0).describe('What is kept, in the same unit.'),
+      age_ms: z.int().min(0).describe('The age of the last message of the oldest held segment.'),
+      messages: z
+        .array(holdingMessage())
+        .describe(
+          'The messages that hold the storage, for up to five groups, lowest offset first.',
+        ),
+    })
+    .meta({
+      id: 'RetentionExcess',
+      description: 'Present while unfinished messages keep over twice what a limit allows.',
+    }),
+);
+
 export const retention = lazy(() =>
   z
     .object({
@@ -53,6 +91,7 @@ export const retention = lazy(() =>
         .describe('Why the segment is retained. `due` means that the next retention run drops it.'),
       why: z.string().describe('A human-readable explanation.'),
       expires_at: timeValue('Time the segment reaches `max_age`').optional(),
+      excess: retentionExcess().optional(),
     })
     .meta({ id: 'Retention', description: 'The retention status of a stream.' }),
 );
@@ -71,13 +110,32 @@ export function serializeSegment({ first, end, state, bytes, lastTimeMs, objects
   };
 }
 
-export function serializeRetention({ oldest, kept, why, expiresMs }: RetentionExplanation) {
+export function serializeRetention(
+  { oldest, kept, why, expiresMs, excess }: RetentionExplanation,
+  holds: readonly HoldingMessage[],
+) {
   return {
     oldest: oldest && serializeSegment(oldest),
     kept,
     why,
     ...(expiresMs !== undefined && { expires_at: expiresMs }),
+    ...(excess && { excess: serializeExcess(excess, holds) }),
   };
+}
+
+export function serializeExcess(
+  { ageMs, ...measure }: Excess,
+  holds: readonly HoldingMessage[],
+): Json<typeof retentionExcess> {
+  const messages = holds.map((hold) => ({
+    ...(hold.group !== QUEUE_GROUP && { group: hold.group }),
+    offset: hold.committed,
+    waits_for: hold.waitsFor,
+    ...(hold.untilMs !== undefined && { until: hold.untilMs }),
+    why: waitText(hold),
+    ...(hold.refusedBy && { refused_by: [...hold.refusedBy] }),
+  }));
+  return { ...measure, age_ms: ageMs, messages };
 }
 
 export function serializeHolders({ heldBy }: RetentionExplanation) {

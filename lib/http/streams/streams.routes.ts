@@ -235,7 +235,7 @@ function serializeDescription(description: StreamDescription): Json<typeof strea
     segments,
     oldest: oldestMs,
     held_by: serializeHolders(retention),
-    retention: serializeRetention(retention),
+    retention: serializeRetention(retention, description.holds),
     ...(deletion && {
       deletion: { waits_for: deletion.waitsFor, at: deletion.atMs, why: deletion.why },
     }),

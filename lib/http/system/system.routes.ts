@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { GRANTS, grantsOf } from '../../core/access/permission.ts';
+import { describeDisk } from '../../services/disk/describe-disk.ts';
 import { loadDroppedPublishes } from '../../services/mqtt/dropped-publishes.ts';
 import { checkReady, showOverview } from '../../services/streams/describe-stream.ts';
 import { authenticate } from '../access/guard.ts';
@@ -51,6 +52,23 @@ const overview = lazy(() =>
       .describe(
         'Present for 24 hours after a server dropped an MQTT publish that could never succeed: the last ten such clients, latest first.',
       ),
+  }),
+);
+
+const disk = lazy(() =>
+  z.object({
+    refuses_publishes: z
+      .boolean()
+      .describe('True while the latest publish that was refused for lack of space would still be.'),
+    free_bytes: z.int().min(0).optional().describe('Present for a data folder.'),
+    needed_bytes: z
+      .int()
+      .min(0)
+      .describe('The space to free or add, so that waiting dead letters and publishes fit.'),
+    dead_letters: z.int().min(0).describe('The dead letters that wait for space.'),
+    complete: z
+      .boolean()
+      .describe('False if they could not all be measured in 2 s, so both figures are too low.'),
   }),
 );
 
@@ -161,6 +179,28 @@ export const systemRoutes: readonly Route[] = [
         connections: metrics.connections.value(),
         ...(layout && { layout: layoutJson(layout) }),
         ...(drops.length > 0 && { mqtt_drops: drops }),
+      };
+    },
+  }),
+  defineRoute({
+    id: 'getDisk',
+    method: 'GET',
+    path: '/v1/disk',
+    permission: 'authenticated',
+    tag: 'Service',
+    summary: 'Check for a full disk',
+    description:
+      'Says whether the server refuses publishes for lack of space, and how much it needs. A store without a disk never does.',
+    response: json('The state of the disk.', disk),
+    errors: STORE_ERRORS,
+    async handle({ components, request: { turns } }) {
+      const state = await describeDisk(components, turns.pages.take);
+      return {
+        refuses_publishes: state.refusesPublishes,
+        ...(state.freeBytes !== undefined && { free_bytes: state.freeBytes }),
+        needed_bytes: state.neededBytes,
+        dead_letters: state.deadLetters,
+        complete: state.isComplete,
       };
     },
   }),

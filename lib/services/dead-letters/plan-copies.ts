@@ -62,10 +62,11 @@ export async function planCopies<Why extends string>(
   const routed: Routed<Why>[] = [];
   let [bytes, copies, end] = [0, 0, endOfRuns(runs)];
   const isOver = stepTimer(components);
+  const diskBytesMax = components.disk?.deadLetterStepBytes() ?? Number.POSITIVE_INFINITY;
   reading: for await (const messages of readStored(components.log, source, runs)) {
     const isFull = bytes >= REQUEST_BYTES_MAX || isOver(routed.length);
     for (const message of messages) {
-      if (isFull || copies >= ROUTED_COPIES_MAX) {
+      if (isFull || bytes >= diskBytesMax || copies >= ROUTED_COPIES_MAX) {
         end = message.offset;
         break reading;
       }

@@ -157,7 +157,7 @@ function appendOf(
 ): CopyAppend {
   return {
     ...unnamedAppend(copy, letters, clock.nowMs()),
-    ...(plan.reason === 'redrive' && { origin: 'redrive' }),
+    ...(plan.reason === 'redrive' ? { origin: 'redrive' } : { isDeadLetter: true }),
     publisher: {
       name: deadLetterPublisher(entry.groupId),
       ids: letters.map(({ publishingId }) => publishingId),

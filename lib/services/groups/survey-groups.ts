@@ -1,10 +1,15 @@
 /** Describes a bounded number of groups across all streams, for monitoring (SPEC S10). */
 import type { StreamName } from '../../core/log/ids.ts';
+import type { Excess } from '../../core/log/retention.ts';
+import { effectiveSettings } from '../../core/log/settings.ts';
 import { isQueueId } from '../../core/queues/queue.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
 import { countQueue, type QueueCounts } from '../queues/manage-queue.ts';
+import { queueExcessOf } from '../queues/queue-retention.ts';
 import { readQueue } from '../queues/sweep-queue.ts';
+import { assessRetention } from '../segments/assess-retention.ts';
+import { isLimited } from '../segments/explain-retention.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { ageOf } from './backlog.ts';
 import type { CountOptions } from './cold-rows.ts';
@@ -21,9 +26,17 @@ export interface SurveyedQueue extends QueueCounts {
   readonly name: StreamName;
 }
 
+/** A stream or queue that is held at over twice its limit. */
+export interface SurveyedExcess extends Excess {
+  readonly kind: 'stream' | 'queue';
+  readonly name: StreamName;
+}
+
 export interface GroupSurvey {
   readonly queues: SurveyedQueue[];
   readonly groups: SurveyedGroup[];
+  /** Takes further reads, so it is filled only if present. */
+  readonly excesses?: SurveyedExcess[];
   /** False while the survey runs, and if it failed or reached a limit. */
   isComplete: boolean;
 }
@@ -76,17 +89,44 @@ export async function surveyGroups(
           oldestAgeMs: ageOf(described.oldestTimeMs, clock.nowMs()),
         });
     });
+    const grouped = streams.filter((_, index) => found[index]?.length);
+    await surveyExcesses(components, survey, { streams: grouped, takeTurn });
     survey.isComplete = !isCut && left >= 0 && streams.length < STREAMS_PER_PAGE;
     if (left < 0 || streams.length < STREAMS_PER_PAGE) return;
     startAfter = streams.at(-1)?.name ?? '';
   }
 }
 
+interface SurveyedPage {
+  readonly streams: readonly StreamEntry[];
+  takeTurn(): Promise<void>;
+}
+
+async function surveyExcesses(
+  components: Components,
+  { excesses }: GroupSurvey,
+  { streams, takeTurn }: SurveyedPage,
+): Promise<void> {
+  if (excesses === undefined) return;
+  const { log } = components;
+  await inWaves(streams, async ({ name, streamId, settings: stored }) => {
+    const settings = effectiveSettings(stored);
+    if (!isLimited(settings)) return;
+    await takeTurn();
+    const state = await log.tail(name);
+    // Only a sealed segment can be held.
+    if (state?.streamId !== streamId || state.first >= (state.segment?.first ?? 0)) return;
+    const [oldest] = await log.segments({ streamId, from: state.first, limit: 1 });
+    const { excess } = await assessRetention(components, { name, state, settings, oldest });
+    if (excess) excesses.push({ ...excess, kind: 'stream', name });
+  });
+}
+
 /** Does not sweep, so a scrape writes nothing. Returns false if the limit was reached. */
 async function surveyQueues(
   components: Components,
-  { queues }: GroupSurvey,
-  { streams, takeTurn }: { readonly streams: readonly StreamEntry[]; takeTurn(): Promise<void> },
+  { queues, excesses }: GroupSurvey,
+  { streams, takeTurn }: SurveyedPage,
 ): Promise<boolean> {
   const entries = streams.filter(({ settings }) => settings.queue);
   const capacity = GROUPS_MAX - queues.length;
@@ -95,6 +135,8 @@ async function surveyQueues(
     const snapshot = await readQueue(components, name).catch(ignoreGone);
     if (snapshot === undefined) return;
     queues.push({ ...(await countQueue(components, snapshot)), name });
+    const found = excesses && (await queueExcessOf(components, snapshot));
+    if (found) excesses.push({ ...found.excess, kind: 'queue', name });
   });
   return entries.length <= capacity;
 }

@@ -5,6 +5,7 @@
  */
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { Append, LogStore } from '../../ports/log-store.ts';
+import { isDiskFull } from '../../ports/store-error.ts';
 import type { Waker } from '../../ports/waker.ts';
 
 /** A commit delays later appends and keeps two copies of its records in memory. */
@@ -102,7 +103,12 @@ async function commitGroup(
     });
     for (const streamId of storedStreams(outcomes)) waker.wake(streamId);
   } catch (error) {
-    for (const { reject } of group) reject(error);
+    // Dead letters may use space that the rest of the group may not (SPEC FD27).
+    const mayFitAlone = group.length > 1 && isDiskFull(error);
+    for (const waiting of group) {
+      if (mayFitAlone && waiting.append.isDeadLetter) await commitGroup([waiting], { log, waker });
+      else waiting.reject(error);
+    }
   }
 }
 

@@ -2,7 +2,7 @@
 import type { GroupName } from '../../core/groups/group.ts';
 import { runsOf } from '../../core/groups/offset-runs.ts';
 import type { StreamName } from '../../core/log/ids.ts';
-import type { RetentionHolder } from '../../core/log/retention.ts';
+import { furthestBehindFirst, type RetentionHolder } from '../../core/log/retention.ts';
 import { isCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { ignoreGone } from '../groups/load-group.ts';
@@ -11,54 +11,98 @@ import { confirmedStates, type Traced } from '../groups/trace-messages.ts';
 /** Each explanation reads the group's open rows. */
 const EXPLAINED_GROUPS_MAX = 5;
 
-/** One clause for each of the groups that are furthest behind, unless it has moved on meanwhile. */
+export const WAITS = [
+  'worker',
+  'key',
+  'lease',
+  'retry',
+  'redrive',
+  'dead_letter',
+  'repair',
+] as const;
+
+export interface Wait {
+  readonly waitsFor: (typeof WAITS)[number];
+  /** The end of the lease, or the time of the retry. */
+  readonly untilMs?: number;
+}
+
+/** A group's first unfinished message. */
+export interface HoldingMessage extends Wait, RetentionHolder {
+  /** One clause of an explanation. */
+  readonly text: string;
+}
+
+/** Explains the groups that are furthest behind, unless they have moved on meanwhile. */
 export async function explainHolds(
   components: Components,
   stream: StreamName,
   holders: readonly RetentionHolder[],
-): Promise<readonly string[]> {
-  const furthestBehind = holders
-    .toSorted((one, other) => one.committed - other.committed)
-    .slice(0, EXPLAINED_GROUPS_MAX);
-  const clauses = await Promise.all(
-    furthestBehind.map((holder) => explainHold(components, stream, holder)),
+): Promise<readonly HoldingMessage[]> {
+  const explained = furthestBehindFirst(holders).slice(0, EXPLAINED_GROUPS_MAX);
+  const messages = await Promise.all(
+    explained.map(async (holder): Promise<HoldingMessage | undefined> => {
+      const wait = await findWait(components, stream, holder);
+      return wait && { ...holder, ...wait, text: clauseOf(holder, wait) };
+    }),
   );
-  return clauses.filter((clause) => clause !== undefined);
+  return messages.filter((message) => message !== undefined);
 }
 
-async function explainHold(
+async function findWait(
   components: Components,
   stream: StreamName,
   { group, committed }: RetentionHolder,
-): Promise<string | undefined> {
+): Promise<Wait | undefined> {
   try {
     const reference = { stream, group: group as GroupName };
     const { loaded, messages } = await confirmedStates(components, reference, runsOf([committed]));
     const isHold = loaded.entry.settings.onFailure === 'hold';
-    const reason = messages[0] && reasonOf(messages[0], isHold, components.clock.nowMs());
-    return reason && `in ${group}, message ${committed} ${reason}`;
+    return messages[0] && waitOf(messages[0], isHold, components.clock.nowMs());
   } catch (error) {
-    return isCorrupt(error) ? `${group} is damaged` : ignoreGone(error);
+    return isCorrupt(error) ? { waitsFor: 'repair' } : ignoreGone(error);
   }
 }
 
-function reasonOf({ state, delivery }: Traced, isHold: boolean, nowMs: number): string | undefined {
-  const dueMs = delivery?.dueMs ?? 0;
-  // biome-ignore lint/style/noRestrictedGlobals: formats a given time without reading the clock.
-  const time = new Date(dueMs).toISOString();
+function waitOf({ state, delivery }: Traced, isHold: boolean, nowMs: number): Wait | undefined {
+  const untilMs = delivery?.dueMs ?? 0;
   switch (state) {
     case 'waiting':
-      return delivery?.status === 'deferred' ? 'waits for its key' : 'waits for a worker';
+      return { waitsFor: delivery?.status === 'deferred' ? 'key' : 'worker' };
     case 'inflight':
-      return `is leased until ${time}`;
+      return { waitsFor: 'lease', untilMs };
     case 'retrying':
-      return dueMs > nowMs ? `awaits a retry, due at ${time}` : 'waits for a worker';
+      return untilMs > nowMs ? { waitsFor: 'retry', untilMs } : { waitsFor: 'worker' };
     case 'dead':
-      return isHold
-        ? 'is dead, and waits for a redrive or a discard'
-        : 'is dead, and waits for its dead letter to be stored';
+      return { waitsFor: isHold ? 'redrive' : 'dead_letter' };
     case 'passed':
     case 'unknown':
       return undefined;
+  }
+}
+
+function clauseOf({ group, committed }: RetentionHolder, wait: Wait): string {
+  if (wait.waitsFor === 'repair') return `${group} is damaged`;
+  return `in ${group}, message ${committed} ${waitText(wait)}`;
+}
+
+export function waitText({ waitsFor, untilMs = 0 }: Wait): string {
+  // biome-ignore lint/style/noRestrictedGlobals: formats a given time without reading the clock.
+  const time = new Date(untilMs).toISOString();
+  switch (waitsFor) {
+    case 'worker':
+      return 'waits for a worker';
+    case 'key':
+      return 'waits for its key';
+    case 'lease':
+      return `is leased until ${time}`;
+    case 'retry':
+      return `awaits a retry, due at ${time}`;
+    case 'redrive':
+      return 'is dead, and waits for a redrive or a discard';
+    case 'dead_letter':
+      return 'is dead, and waits for its dead letter to be stored';
+    case 'repair':
+      return 'has a damaged record';
   }
 }

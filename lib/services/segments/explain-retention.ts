@@ -1,5 +1,6 @@
 /** Explains why a stream's oldest segment is still retained (SPEC T1-T8). */
 import {
+  type Excess,
   evaluateSegment,
   type RetentionHolder,
   type RetentionInput,
@@ -16,6 +17,7 @@ export interface RetentionExplanation {
   /** When it reaches `max_age`. */
   readonly expiresMs?: number;
   readonly heldBy: readonly RetentionHolder[];
+  readonly excess?: Excess | undefined;
 }
 
 export function explainRetention(
@@ -34,8 +36,8 @@ export function explainRetention(
     const why = `the oldest segment, ${nameOf(oldest)}, is the active one: it ends with the first publish after it has reached segment_max_bytes ${bytes} or segment_max_age ${age}`;
     return { ...keptAs('active', why), oldest };
   }
-  const { first, end, bytesThrough, lastTimeMs } = oldest;
-  const verdict = evaluateSegment({ first, end, bytesThrough, lastTimeMs }, question);
+  const { first, end, bytes, bytesThrough, lastTimeMs } = oldest;
+  const verdict = evaluateSegment({ first, end, bytes, bytesThrough, lastTimeMs }, question);
   return { ...explainVerdict(verdict, oldest, question), oldest };
 }
 
@@ -68,6 +70,7 @@ function explainVerdict(
       return {
         ...keptAs('held', [why, ...verdict.heldBy.flatMap(refusalOf)].join('; ')),
         heldBy: verdict.heldBy,
+        excess: verdict.excess,
       };
     }
     case 'within-limits': {
@@ -105,7 +108,7 @@ function distance(
 }
 
 /** Whether any retention limit is set. */
-function isLimited(settings: EffectiveSettings): boolean {
+export function isLimited(settings: EffectiveSettings): boolean {
   return limitsOf(settings).length > 0;
 }
 

@@ -4,7 +4,6 @@ import type { FormattedSetting } from '../../core/log/field-table.ts';
 import type { Offset, StreamId, StreamName } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import type { Restorable } from '../../core/log/restores.ts';
-import { agesWithUptime } from '../../core/log/retention.ts';
 import {
   effectiveSettings,
   formatSetting,
@@ -13,14 +12,14 @@ import {
   type StreamSettings,
 } from '../../core/log/settings.ts';
 import { type SettingSource, settingSource } from '../../core/policies/applied-policy.ts';
-import { isAgeInDoubt } from '../../core/uptime.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Groups, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import { ignoreCorrupt, noneIfCorrupt } from '../../ports/store-error.ts';
+import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
-import { explainHolds } from '../segments/explain-holds.ts';
-import { explainRetention, type RetentionExplanation } from '../segments/explain-retention.ts';
+import { assessRetention } from '../segments/assess-retention.ts';
+import { explainHolds, type HoldingMessage } from '../segments/explain-holds.ts';
+import type { RetentionExplanation } from '../segments/explain-retention.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { listCatalog } from '../shared/list-page.ts';
 import { streamNotFound, wrongKind } from '../shared/log-error.ts';
@@ -47,6 +46,7 @@ export interface StreamDescription extends Restorable {
   readonly segments: number;
   readonly oldestMs: number | null;
   readonly retention: RetentionExplanation;
+  readonly holds: readonly HoldingMessage[];
   readonly deletion: DeletionExplanation | undefined;
   readonly earlyEviction: EarlyEviction | undefined;
   /** The first `GROUPS_SHOWN_MAX` group names, in order. */
@@ -59,7 +59,7 @@ export async function describeStream(
   components: Components,
   name: StreamName,
 ): Promise<StreamDescription> {
-  const { catalog, log, groups, uptime, clock } = components;
+  const { catalog, log, groups, clock } = components;
   const [entry, state] = await Promise.all([catalog.load(name), log.tail(name)]);
   if (entry === undefined || state === undefined) throw streamNotFound(name);
 
@@ -71,21 +71,12 @@ export async function describeStream(
     readableGroups(groups, streamId),
     explainDeletion(components, name, state),
   ]);
-  const nowMs = clock.nowMs();
-  const isAged =
-    (usage.oldest?.lastTimeMs ?? nowMs) <= nowMs - (settings.max_age ?? Number.POSITIVE_INFINITY);
-  const free = {
+  const retention = await assessRetention(components, {
+    name,
+    state,
     settings,
-    next: state.next,
-    bytes: state.bytes,
-    nowMs,
-    isAgeInDoubt: isAged && isAgeInDoubt(await uptime.load(), nowMs),
-    uptime: agesWithUptime(name) ? await uptime.load() : undefined,
-    holders: [],
-  };
-  const isOverLimit = explainRetention(usage.oldest, free).kept === 'due';
-  const holders = isOverLimit ? await groups.holders(streamId).catch(noneIfCorrupt) : [];
-  const retention = explainRetention(usage.oldest, { ...free, holders });
+    oldest: usage.oldest,
+  });
   const holds = await explainHolds(components, name, retention.heldBy);
   return {
     ...describeEntry(entry),
@@ -96,7 +87,8 @@ export async function describeStream(
     bytes: usage.bytes,
     segments: usage.segments,
     oldestMs: usage.oldestMs ?? null,
-    retention: { ...retention, why: [retention.why, ...holds].join('; ') },
+    retention: { ...retention, why: [retention.why, ...holds.map(({ text }) => text)].join('; ') },
+    holds,
     restores: state.restores,
     deletion,
     earlyEviction: earlyEviction(state, clock.nowMs()),
@@ -173,5 +165,5 @@ async function readableGroups(groups: Groups, streamId: StreamId): Promise<reado
 /** Rejects unless the store can serve requests (SPEC FD7). */
 export async function checkReady(components: Components): Promise<void> {
   await listStreams(components, { prefix: '', startAfter: '', limit: 1 });
-  await components.checkWrites?.();
+  await components.disk?.checkWrites();
 }

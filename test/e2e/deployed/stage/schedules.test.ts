@@ -98,6 +98,27 @@ test('T11: maintenance deletes trimmed segments and their objects', async () => 
   expect(await readTexts(api)).toEqual(range(13, 20).map(String));
 });
 
+test('MO4: maintenance logs a stream that is held at over twice its limit', async () => {
+  const api = functionUrlApi();
+  await createStream(api, { segment_max_bytes: 1, max_length: 1 });
+  await api.call(`PUT ${STREAM}/groups/billing`, { body: {} });
+  const { log } = openLate();
+  for (const text of 'abc') {
+    const append = { stream: streamName('s'), timeMs: Date.now() - LATE_MS };
+    await log.commit([{ ...append, batch: batchOf(text) }]);
+  }
+
+  const { error, lines } = await invoke('maintain');
+
+  const held = { stream: 's', setting: 'max_length', limit: 1, actual: 3, group: 'billing' };
+  expect(error).toBeUndefined();
+  expect(lines).toContainEqual(
+    expect.objectContaining({ level: 'warn', event: 'retention_held', ...held }),
+  );
+  expect(await readTexts(api)).toEqual([...'abc']);
+  await api.call(`DELETE ${STREAM}`);
+});
+
 test('the deliver function succeeds when nothing is due', async () => {
   // Other tests share the stage and can leave a check behind.
   await expect
