@@ -1,4 +1,5 @@
 # Alarms on Lambda's own metrics and on the functions' log lines (functions/log-lines.ts, functions/scheduled.ts).
+# Keep additions short: a template that is passed inline has at most 51,200 bytes.
 Resources:
   AlarmTopic:
     Type: AWS::SNS::Topic
@@ -7,9 +8,8 @@ Resources:
 
   PossibleEffects:
     Type: AWS::Logs::MetricFilter
-    DependsOn: ApiLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-api
+      LogGroupName: !Ref ApiLogGroup
       FilterPattern: '{ $.event = "request_failed" && $.side_effects = "possible" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -19,9 +19,8 @@ Resources:
 
   Faults:
     Type: AWS::Logs::MetricFilter
-    DependsOn: ApiLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-api
+      LogGroupName: !Ref ApiLogGroup
       FilterPattern: '{ $.level = "error" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -31,9 +30,8 @@ Resources:
 
   FaultsDeliver:
     Type: AWS::Logs::MetricFilter
-    DependsOn: DeliverLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      LogGroupName: !Ref DeliverLogGroup
       FilterPattern: '{ $.level = "error" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -42,9 +40,8 @@ Resources:
 
   FaultsMaintain:
     Type: AWS::Logs::MetricFilter
-    DependsOn: MaintainLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      LogGroupName: !Ref MaintainLogGroup
       FilterPattern: '{ $.level = "error" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -54,9 +51,8 @@ Resources:
   # The caller logs an error if a whole job fails, crashes or times out. Its summary has the job's totals and lateness.
   FaultsAssist:
     Type: AWS::Logs::MetricFilter
-    DependsOn: AssistLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-assist
+      LogGroupName: !Ref AssistLogGroup
       FilterPattern: '{ $.level = "error" && $.event != "run_failed" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -65,9 +61,8 @@ Resources:
 
   FaultsPush:
     Type: AWS::Logs::MetricFilter
-    DependsOn: PushLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-push
+      LogGroupName: !Ref PushLogGroup
       FilterPattern: '{ $.level = "error" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -76,9 +71,8 @@ Resources:
 
   MaintenanceFailed:
     Type: AWS::Logs::MetricFilter
-    DependsOn: MaintainLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      LogGroupName: !Ref MaintainLogGroup
       FilterPattern: '{ $.event = "maintained" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -87,9 +81,8 @@ Resources:
 
   OverdueMs:
     Type: AWS::Logs::MetricFilter
-    DependsOn: DeliverLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      LogGroupName: !Ref DeliverLogGroup
       FilterPattern: '{ $.event = "delivered" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -99,9 +92,8 @@ Resources:
 
   ChecksOverdueMs:
     Type: AWS::Logs::MetricFilter
-    DependsOn: DeliverLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      LogGroupName: !Ref DeliverLogGroup
       FilterPattern: '{ $.event = "delivered" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -111,9 +103,8 @@ Resources:
 
   MaintenanceOverdueMs:
     Type: AWS::Logs::MetricFilter
-    DependsOn: MaintainLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      LogGroupName: !Ref MaintainLogGroup
       FilterPattern: '{ $.event = "maintained" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -124,9 +115,8 @@ Resources:
   # Billed only for hours in which a runner is late or a target is unavailable.
   PushOverdueMs:
     Type: AWS::Logs::MetricFilter
-    DependsOn: DeliverLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      LogGroupName: !Ref DeliverLogGroup
       FilterPattern: '{ $.push_overdue_ms > 10000 }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -136,9 +126,8 @@ Resources:
 
   PushUnavailableMs:
     Type: AWS::Logs::MetricFilter
-    DependsOn: PushLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-push
+      LogGroupName: !Ref PushLogGroup
       FilterPattern: '{ $.push_overdue_ms > 10000 }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -149,9 +138,8 @@ Resources:
   # These have no default value, so their metric is billed only for hours with a matching line.
   DroppedApi:
     Type: AWS::Logs::MetricFilter
-    DependsOn: ApiLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-api
+      LogGroupName: !Ref ApiLogGroup
       FilterPattern: '{ $.event = "messages_dropped" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -160,9 +148,8 @@ Resources:
 
   DroppedDeliver:
     Type: AWS::Logs::MetricFilter
-    DependsOn: DeliverLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      LogGroupName: !Ref DeliverLogGroup
       FilterPattern: '{ $.event = "messages_dropped" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -171,9 +158,8 @@ Resources:
 
   DroppedMaintain:
     Type: AWS::Logs::MetricFilter
-    DependsOn: MaintainLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      LogGroupName: !Ref MaintainLogGroup
       FilterPattern: '{ $.event = "messages_dropped" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -182,9 +168,8 @@ Resources:
 
   DroppedAssist:
     Type: AWS::Logs::MetricFilter
-    DependsOn: AssistLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-assist
+      LogGroupName: !Ref AssistLogGroup
       FilterPattern: '{ $.event = "messages_dropped" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -193,9 +178,8 @@ Resources:
 
   DroppedPush:
     Type: AWS::Logs::MetricFilter
-    DependsOn: PushLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-push
+      LogGroupName: !Ref PushLogGroup
       FilterPattern: '{ $.event = "messages_dropped" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -204,9 +188,8 @@ Resources:
 
   DeadApi:
     Type: AWS::Logs::MetricFilter
-    DependsOn: ApiLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-api
+      LogGroupName: !Ref ApiLogGroup
       FilterPattern: '{ $.event = "messages_dead" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -215,9 +198,8 @@ Resources:
 
   DeadDeliver:
     Type: AWS::Logs::MetricFilter
-    DependsOn: DeliverLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      LogGroupName: !Ref DeliverLogGroup
       FilterPattern: '{ $.event = "messages_dead" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -226,9 +208,8 @@ Resources:
 
   DeadMaintain:
     Type: AWS::Logs::MetricFilter
-    DependsOn: MaintainLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      LogGroupName: !Ref MaintainLogGroup
       FilterPattern: '{ $.event = "messages_dead" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -237,9 +218,8 @@ Resources:
 
   DeadAssist:
     Type: AWS::Logs::MetricFilter
-    DependsOn: AssistLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-assist
+      LogGroupName: !Ref AssistLogGroup
       FilterPattern: '{ $.event = "messages_dead" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -248,9 +228,8 @@ Resources:
 
   DeadPush:
     Type: AWS::Logs::MetricFilter
-    DependsOn: PushLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-push
+      LogGroupName: !Ref PushLogGroup
       FilterPattern: '{ $.event = "messages_dead" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -259,9 +238,8 @@ Resources:
 
   PushFailingMs:
     Type: AWS::Logs::MetricFilter
-    DependsOn: DeliverLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      LogGroupName: !Ref DeliverLogGroup
       FilterPattern: '{ $.event = "push_failing" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -271,9 +249,8 @@ Resources:
 
   RunnerFailingMs:
     Type: AWS::Logs::MetricFilter
-    DependsOn: PushLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-push
+      LogGroupName: !Ref PushLogGroup
       FilterPattern: '{ $.event = "push_failing" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -283,9 +260,8 @@ Resources:
 
   PushOldestSeconds:
     Type: AWS::Logs::MetricFilter
-    DependsOn: DeliverLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      LogGroupName: !Ref DeliverLogGroup
       FilterPattern: '{ $.event = "push_backlog" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -295,9 +271,8 @@ Resources:
 
   RetentionHeldMaintain:
     Type: AWS::Logs::MetricFilter
-    DependsOn: MaintainLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      LogGroupName: !Ref MaintainLogGroup
       FilterPattern: '{ $.event = "retention_held" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -307,9 +282,8 @@ Resources:
 
   RetentionHeldAssist:
     Type: AWS::Logs::MetricFilter
-    DependsOn: AssistLogGroup
     Properties:
-      LogGroupName: /aws/lambda/varve-${sls:stage}-assist
+      LogGroupName: !Ref AssistLogGroup
       FilterPattern: '{ $.event = "retention_held" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}

@@ -33,9 +33,8 @@ enabled:
       # These filters feed the same metrics and alarms as those of the api function.
       GatewayPossibleEffects:
         Type: AWS::Logs::MetricFilter
-        DependsOn: GatewayLogGroup
         Properties:
-          LogGroupName: /aws/lambda/varve-${sls:stage}-gateway
+          LogGroupName: !Ref GatewayLogGroup
           FilterPattern: '{ $.event = "request_failed" && $.side_effects = "possible" }'
           MetricTransformations:
             - MetricNamespace: Varve/${sls:stage}
@@ -45,9 +44,8 @@ enabled:
 
       GatewayFaults:
         Type: AWS::Logs::MetricFilter
-        DependsOn: GatewayLogGroup
         Properties:
-          LogGroupName: /aws/lambda/varve-${sls:stage}-gateway
+          LogGroupName: !Ref GatewayLogGroup
           FilterPattern: '{ $.level = "error" }'
           MetricTransformations:
             - MetricNamespace: Varve/${sls:stage}
@@ -57,9 +55,8 @@ enabled:
 
       GatewayDead:
         Type: AWS::Logs::MetricFilter
-        DependsOn: GatewayLogGroup
         Properties:
-          LogGroupName: /aws/lambda/varve-${sls:stage}-gateway
+          LogGroupName: !Ref GatewayLogGroup
           FilterPattern: '{ $.event = "messages_dead" }'
           MetricTransformations:
             - MetricNamespace: Varve/${sls:stage}
@@ -68,9 +65,8 @@ enabled:
 
       GatewayDropped:
         Type: AWS::Logs::MetricFilter
-        DependsOn: GatewayLogGroup
         Properties:
-          LogGroupName: /aws/lambda/varve-${sls:stage}-gateway
+          LogGroupName: !Ref GatewayLogGroup
           FilterPattern: '{ $.event = "messages_dropped" }'
           MetricTransformations:
             - MetricNamespace: Varve/${sls:stage}

@@ -14,6 +14,7 @@ const ofType = (type, { Resources } = infra('alarms')) =>
   Object.values(Resources).flatMap(({ Type, Properties }) =>
     Type.endsWith(type) ? Properties : [],
   );
+const functionOf = (logGroup) => logGroup.replace(/LogGroup$/, '').toLowerCase();
 const FILTERS = ofType('MetricFilter');
 const ALARMS = ofType('Alarm').filter(({ Namespace }) => Namespace.startsWith('Varve'));
 
@@ -36,7 +37,7 @@ function valuesOf(metric, lines) {
         .filter(
           (line) =>
             MetricName === metric &&
-            LogGroupName.endsWith(`-${line.function}`) &&
+            functionOf(LogGroupName) === line.function &&
             matches(FilterPattern, line),
         )
         .map((line) => ({ line, value: Number(MetricValue) || line[MetricValue.slice(2)] })),
@@ -241,12 +242,12 @@ test.each(['DeadMessages', 'DroppedMessages', 'Faults'])(
     const all = [...FILTERS, ...ofType('MetricFilter', infra('http-api').enabled.monitoring)];
     const own = all.filter(({ MetricTransformations: [{ MetricName }] }) => MetricName === metric);
 
-    expect(own.map(({ LogGroupName }) => LogGroupName.split('}-')[1]).sort()).toEqual(
+    expect(own.map(({ LogGroupName }) => functionOf(LogGroupName)).sort()).toEqual(
       [...Object.keys(infra('functions')), 'gateway'].sort(),
     );
     const patterns = own.map(({ LogGroupName, FilterPattern }) =>
       // The caller of assist reports that failure.
-      LogGroupName.endsWith('-assist')
+      functionOf(LogGroupName) === 'assist'
         ? FilterPattern.replace(' && $.event != "run_failed"', '')
         : FilterPattern,
     );
