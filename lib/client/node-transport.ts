@@ -13,6 +13,7 @@ import {
   nodeProcess,
   type Socket,
 } from './node-types.ts';
+import { wallMs } from './timer.ts';
 
 function moduleLoader(): LoadModule {
   const process = nodeProcess();
@@ -30,9 +31,6 @@ const IDLE_MS_MAX = 10_000;
 /** A server may close a connection at the very time that it has announced. */
 const IDLE_MARGIN_MS = 1_000;
 const DEAD_CONNECTION: ReadonlySet<unknown> = new Set(['ECONNRESET', 'EPIPE', 'ETIMEDOUT']);
-
-// biome-ignore lint/style/noRestrictedGlobals: only the wall clock is known to advance in a frozen instance.
-const wallMs = (): number => Date.now();
 
 /**
  * The idle connections of one protocol, shared by all clients. A frozen instance runs no timers and does not see its

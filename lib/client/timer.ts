@@ -1,4 +1,4 @@
-/** Timers and timeouts. `Timer` is the client's only source of time, so tests can replace it. */
+/** Timers and timeouts. The client waits only through `Timer`, so tests can replace it. */
 
 export interface Timer {
   /** Returns a cancel function. */
@@ -15,6 +15,12 @@ export const systemTimer: Timer = {
     return () => clearTimeout(handle);
   },
 };
+
+/** For a date from outside, and for a frozen instance, in which only the wall clock is known to advance. */
+export function wallMs(): number {
+  // biome-ignore lint/style/noRestrictedGlobals: this is the client's source of time.
+  return Date.now();
+}
 
 /** Absent in browsers. Read on load, so that fake timers in an application's tests do not stall the client. */
 const { setImmediate: immediate } = globalThis as { setImmediate?: (run: () => void) => unknown };

@@ -1,4 +1,4 @@
-/** Decides when `work` ends: on its signal, after a time, or when it is idle (SPEC LR11). */
+/** Decides when `work` ends: on its signal, after a time, or when it is idle (SPEC LR11, K14). */
 import { invalid } from './client-error.ts';
 import { type Duration, millisecondsOf } from './duration.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
@@ -7,13 +7,19 @@ import type { Timer } from './timer.ts';
 export interface StopOptions {
   /** Stops like `signal` after this time. Running handlers still finish. */
   readonly stopAfter?: Duration;
-  /** Stops once no handler runs and no message is available: immediately with `true`, or after this long. */
+  /** Stops once no handler runs and no message is available: immediately with `true`, or after this long. It first waits for each turn of a key's rate that comes before `stopAfter`, or without that, within 5 s. */
   readonly stopWhenIdle?: boolean | Duration;
   readonly signal?: AbortSignal;
 }
 
 /** A longer `setTimeout` fires immediately. */
 const TIMER_MS_MAX = 24 * 86_400_000;
+
+/** Without `stopAfter`, an idle worker waits this long for the rate of a key. */
+const NEAR_TURN_MS_MAX = 5_000;
+
+/** Why a worker stopped by itself. */
+type StopCause = 'idle' | 'time';
 
 export function parseMs(field: string, duration: Duration): number {
   const ms = millisecondsOf(duration);
@@ -29,6 +35,9 @@ export class WorkStop {
   readonly #abort: LinkedAbort;
   readonly #idleMs: number | undefined;
   readonly #cancelDeadline: (() => void) | undefined;
+  /** When `stopAfter` ends, on the monotonic clock. */
+  readonly #endMs: number | undefined;
+  #cause: StopCause | undefined;
   #cancelIdle: (() => void) | undefined;
   #hasIdledEnough = false;
   #openClaims = 0;
@@ -42,7 +51,8 @@ export class WorkStop {
     this.#timer = timer;
     this.#abort = linkAbort(signal);
     if (afterMs === undefined) return;
-    if (afterMs > 0) this.#cancelDeadline = timer.after(afterMs, () => this.now());
+    this.#endMs = this.#nowMs() + afterMs;
+    if (afterMs > 0) this.#cancelDeadline = timer.after(afterMs, () => this.#stopFor('time'));
     else this.now();
   }
 
@@ -52,6 +62,11 @@ export class WorkStop {
 
   get watchesIdle(): boolean {
     return this.#idleMs !== undefined;
+  }
+
+  /** Undefined while the worker runs, and after its signal or an error has stopped it. */
+  get cause(): StopCause | undefined {
+    return this.#cause;
   }
 
   now(): void {
@@ -76,11 +91,18 @@ export class WorkStop {
   }
 
   /** Stops only after an empty receive, so the end of the idle time calls `wake` for a last one. */
-  foundNothing(wake: () => void): 'sleep' | 'continue' {
+  foundNothing(wake: () => void): 'sleep' | 'continue';
+  /** `await_turn`: only a message that waits for its rate keeps the worker. */
+  foundNothing(wake: () => void, turnAfterMs: number): 'sleep' | 'continue' | 'await_turn';
+  foundNothing(
+    wake: () => void,
+    turnAfterMs = Number.POSITIVE_INFINITY,
+  ): 'sleep' | 'continue' | 'await_turn' {
     if (this.#idleMs === undefined || this.#openClaims > 0 || this.signal.aborted) return 'sleep';
     if (this.#receivedWhileBusy) return 'continue';
     if (this.#idleMs <= 0 || this.#hasIdledEnough) {
-      this.now();
+      if (this.#comesInTime(turnAfterMs)) return 'await_turn';
+      this.#stopFor('idle');
       return 'continue';
     }
     this.#cancelIdle ??= this.#timer.after(this.#idleMs, () => {
@@ -88,5 +110,19 @@ export class WorkStop {
       wake();
     });
     return 'sleep';
+  }
+
+  #comesInTime(turnAfterMs: number): boolean {
+    if (this.#endMs === undefined) return turnAfterMs <= NEAR_TURN_MS_MAX;
+    return this.#nowMs() + turnAfterMs < this.#endMs;
+  }
+
+  #stopFor(cause: StopCause): void {
+    if (!this.signal.aborted) this.#cause = cause;
+    this.now();
+  }
+
+  #nowMs(): number {
+    return this.#timer.now?.() ?? 0;
   }
 }

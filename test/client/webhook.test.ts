@@ -1,6 +1,6 @@
 import { Hono } from 'hono';
 import { expect, test, vi } from 'vitest';
-import { connect } from '../../lib/client/connect.ts';
+import { connect, Nack } from '../../lib/client/connect.ts';
 import { encodePayload, webhookHeaders } from '../../lib/http/push/payloads.ts';
 import { callOf, SECRET } from '../support/push/calls.ts';
 
@@ -69,6 +69,16 @@ test.each(['raw', 'batch', 'sqs'])(
     });
   },
 );
+
+test.each(['raw', 'batch', 'sqs'])('LR31: %s reports the pause of a retryAfter', async (format) => {
+  const nack = new Nack('rate limited', { retryAfter: '30', delay: '10s', pauseKey: true });
+
+  const { response } = await deliver(signed(format), SECRET, vi.fn().mockRejectedValue(nack));
+
+  expect(await response.json()).toMatchObject({
+    batchItemFailures: [{ delay: 30_000, pauseKey: true }],
+  });
+});
 
 test.each(['raw', 'batch', 'sqs'])('LR16: %s keeps a binary body', async (format) => {
   const sent = { body: Uint8Array.of(0, 255), contentType: 'image/png' };

@@ -89,7 +89,7 @@ describe('determinism', () => {
 
   // A client has no server behind it that could hand it a clock: one file of it waits, one draws lots.
   test.each([
-    ['Date.now', /\bDate\.now\b.*/g, 'lib/client/node-transport.ts'],
+    ['Date.now', /\bDate\.now\b.*/g, 'lib/client/timer.ts'],
     ['setTimeout', /\bsetTimeout\b.*/g, 'lib/client/timer.ts'],
     ['setImmediate', /\bsetImmediate\b.*/g, 'lib/client/timer.ts'],
     ['performance', /\bperformance\.now\b.*/g, 'lib/client/timer.ts'],

@@ -74,3 +74,19 @@ test.each([
     ['push_pause_suspect', { queue: 'q', code }],
   ]);
 });
+
+test.each([
+  ['keyless', [['push_pause_suspect', { code: 'pause_ignored' }]]],
+  ['a', []],
+])('K15: the pause of the message %j is logged as %j', async (text, logged) => {
+  const push = pushing({});
+  const warn = vi.spyOn(push.api.http.telemetry, 'warn');
+  push.handler = (call) => failing(call, [text], { delayMs: 30_000, pausesKey: true });
+  await push.declare(QUEUE, { rate_per_key: { messages: 100 } });
+  await push.publish(QUEUE, ...keyed('a'), { text: 'keyless' });
+  await push.request(`PUT ${QUEUE}/push`, HOOK);
+  await push.pass(500);
+
+  expect(push.calls.flatMap(({ texts }) => texts).sort()).toEqual(['a', 'keyless']);
+  expect(warn.mock.calls.filter(([event]) => event === 'push_pause_suspect')).toMatchObject(logged);
+});

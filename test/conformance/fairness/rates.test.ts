@@ -269,6 +269,7 @@ describe.each(['queue', 'group'])('mistakes with a %s', (kind) => {
     [HOURLY, 30, ['duration_in_milliseconds']],
     [HOURLY, 3_600, ['duration_in_milliseconds']],
     [HOURLY, 30_000, []],
+    [HOURLY, 432_000, []],
     [{ fairness: 'key' }, 30_000, ['pause_ignored']],
   ])('K11: with %j, a pause of %i has the warnings %j', async (settings, delay, codes) => {
     const { publish, receive, post } = await withTenants({ kind }, settings);
@@ -278,5 +279,30 @@ describe.each(['queue', 'group'])('mistakes with a %s', (kind) => {
 
     expect([settled, warnings.map(({ code }) => code)]).toEqual([1, codes]);
     expect(keysIn(await receive())).toBe(settings === HOURLY ? '' : 'a');
+  });
+
+  test.each([
+    [[0], []],
+    [[1], ['pause_ignored']],
+    [[0, 1], ['pause_ignored']],
+  ])('K15: if offset 1 has no key, a pause of %j has the warnings %j', async (offsets, codes) => {
+    const { publish, receive, post } = await withTenants({ kind }, HOURLY);
+    await publish(['a', {}]);
+    const { claim } = await receive(2);
+    const { warnings = [] } = await post('nack', { claim, offsets, delay: '1h', pause_key: true });
+
+    expect(warnings.map(({ code }) => code)).toEqual(codes);
+  });
+
+  test('K15: the pause of a retry without a key is reported too', async () => {
+    const { publish, receive, post } = await withTenants({ kind }, HOURLY);
+    await publish([{}]);
+    await post('nack', { claim: (await receive()).claim, delay: 0 });
+    const { claim } = await receive();
+
+    expect(await post('nack', { claim, delay: '1h', pause_key: true })).toMatchObject({
+      settled: 1,
+      warnings: [{ field: 'pause_key', message: expect.stringContaining('without a key') }],
+    });
   });
 });
