@@ -4,16 +4,10 @@ import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { parseDuration } from '../core/log/duration.ts';
 import { brokerOf } from '../core/policies/broker-definitions.ts';
+import { finish, plainDocument } from '../core/policies/plain-document.ts';
 import { PUSH_FIELDS } from '../core/push/parse-target.ts';
 import { asFields, isFields } from '../wire/fields.ts';
-import {
-  type Changes,
-  type Fields,
-  finish,
-  nameOf,
-  partitionsIn,
-  type Sections,
-} from './definitions.ts';
+import { type Changes, type Fields, nameOf, partitionsIn, type Sections } from './definitions.ts';
 import { withReturningEntries } from './returning-entries.ts';
 
 /** The groups and queues for which the construct and not the user wrote part of the document. */
@@ -174,14 +168,7 @@ function changedPartitions(
 }
 
 export function isBrokerExport(sections: Sections): boolean {
-  const search = brokerOf({
-    keys: Object.keys(sections),
-    hasField: (name, key) =>
-      (key ? (sections[key] ?? []) : Object.values(sections).flat()).some((one) => name in one),
-    text: () => undefined,
-    list: (key) => sections[key] ?? [],
-  });
-  return finish(search) !== undefined;
+  return finish(brokerOf(plainDocument(sections))) !== undefined;
 }
 
 function byIdentity(section: string, sections: Sections): ReadonlyMap<string, Fields> {

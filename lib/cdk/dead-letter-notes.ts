@@ -2,16 +2,13 @@
 
 import { deadEndWarnings } from '../core/dead-letters/dead-end-warnings.ts';
 import type { DeadEndCause } from '../core/dead-letters/dead-ends.ts';
-import { tryParse } from '../core/log/field-table.ts';
-import type { Definitions, DefinitionsDocument } from '../core/policies/definitions.ts';
-import { parseDefinitions } from '../core/policies/parse-definitions.ts';
+import type { Definitions } from '../core/policies/definitions.ts';
+import { finish, parsePlain } from '../core/policies/plain-document.ts';
 import { planDeadLetters } from '../core/policies/planned-dead-letters.ts';
 import { planStreams } from '../core/policies/planned-streams.ts';
 import { isFields } from '../wire/fields.ts';
-import { type Fields, finish, type Sections } from './definitions.ts';
+import type { Sections } from './definitions.ts';
 
-/** These have no bearing on a route, and need more than JSON to be parsed. */
-const IGNORED: readonly string[] = ['schedules', 'push', 'filter'];
 /** A token in one of these fields gets a stand-in. Any other field with a token is left unset. */
 const ROUTING_FIELD =
   /^(?:name|(?:super_)?stream|source|destination)$|(?:exchange|routing.key|dead_letter_queue)$/;
@@ -51,9 +48,7 @@ export function knownDefinitions(
   sections: Sections,
   isToken: (value: unknown) => boolean,
 ): Definitions | undefined {
-  const document = documentOf(withoutTokens(sections, isToken));
-  const parsed = tryParse(() => ({ definitions: finish(parseDefinitions(document, undefined)) }));
-  return parsed.kind === 'ok' ? parsed.definitions : undefined;
+  return parsePlain(withoutTokens(sections, isToken));
 }
 
 function hasStandIn(value: object): boolean {
@@ -69,21 +64,8 @@ function withoutTokens(sections: Sections, isToken: (value: unknown) => boolean)
     }
     if (Array.isArray(value)) return value.map((one) => known(one, ''));
     if (!isFields(value)) return value;
-    const fields = Object.entries(value)
-      .filter(([name]) => !IGNORED.includes(name))
-      .map(([name, one]) => [name, known(one, name)]);
+    const fields = Object.entries(value).map(([name, one]) => [name, known(one, name)]);
     return Object.fromEntries(fields.filter(([, one]) => one !== undefined));
   };
   return known(sections, '') as Sections;
-}
-
-function documentOf(sections: Sections): DefinitionsDocument {
-  const list = (section: string): readonly Fields[] => sections[section] ?? [];
-  return {
-    keys: Object.keys(sections),
-    hasField: (name, section) =>
-      (section ? list(section) : Object.values(sections).flat()).some((entry) => name in entry),
-    text: () => undefined,
-    list,
-  };
 }

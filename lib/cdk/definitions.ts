@@ -101,14 +101,6 @@ export function partitionsIn({ name, partitions, binding_keys: keys }: Fields): 
   return Array.from({ length }, (_, number) => partitionName(name as SuperStreamName, number));
 }
 
-/** Runs work that yields only to let a server pause it. */
-export function finish<Result>(work: Generator<void, Result>): Result {
-  for (;;) {
-    const step = work.next();
-    if (step.done) return step.value;
-  }
-}
-
 const NAMES = [
   'name',
   'stream',

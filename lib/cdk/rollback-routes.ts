@@ -8,12 +8,13 @@ import {
   type DeadLetterRoute,
 } from '../core/dead-letters/dead-ends.ts';
 import { DEAD_LETTER_FIELDS } from '../core/dead-letters/target.ts';
+import { finish } from '../core/policies/plain-document.ts';
 import { planDeadLetters } from '../core/policies/planned-dead-letters.ts';
 import { planStreams } from '../core/policies/planned-streams.ts';
 import { type PolicyMatcher, queueKind } from '../core/policies/policy.ts';
 import { parseQueueSettings } from '../core/queues/queue-settings.ts';
 import { knownDefinitions } from './dead-letter-notes.ts';
-import { type Fields, finish, nameOf, type Sections } from './definitions.ts';
+import { type Fields, nameOf, type Sections } from './definitions.ts';
 
 /** Ranks routes by the dead letters that arrive. With any other cause, none do. */
 const RANKS: Readonly<Partial<Record<DeadEndCause | 'arrives', number>>> = {

@@ -1,30 +1,50 @@
-/** Finds, at synthesis, the filters and stream settings that the service would warn of (SPEC F12, T3, T21). */
-import { parseFilter, parseMatch } from '../core/filter/parse-filter.ts';
-import { type SettingWarning, withinEntry } from '../core/log/setting-warnings.ts';
-import { planStreams } from '../core/policies/planned-streams.ts';
-import { definitionWarnings } from '../core/policies/policy-warnings.ts';
+/** Prints, at synthesis, the warnings that the service would give the definitions (SPEC IN28). */
+import type { SettingWarning } from '../core/log/setting-warnings.ts';
+import { finish, parsePlain, plainDocument } from '../core/policies/plain-document.ts';
+import { definitionWarnings, NOTHING_DEPLOYED } from '../core/warnings/definition-warnings.ts';
+import { NO_BACKOFF, NO_DEAD_LETTERS } from '../core/warnings/entry-warnings.ts';
+import { asFields, isFields } from '../wire/fields.ts';
 import { knownDefinitions } from './dead-letter-notes.ts';
-import { finish, type Sections } from './definitions.ts';
+import { POLICY_SECTIONS, type Sections } from './definitions.ts';
 
-/** Empty for invalid definitions, which fail validation. */
-export function settingNotes(sections: Sections, isToken: (value: unknown) => boolean): string[] {
-  const definitions = knownDefinitions(sections, isToken);
+type IsToken = (value: unknown) => boolean;
+
+/** Invalid for every setting, so that nothing is concluded from it. */
+const UNKNOWN = 'unresolved-token';
+/** These depend on the policy that a resource gets. */
+const MATCHED_CODES: readonly string[] = [NO_BACKOFF, NO_DEAD_LETTERS, 'policy_shadowed'];
+
+/** `pushedQueues` get their targets from other stacks. */
+export function settingNotes(
+  sections: Sections,
+  isToken: IsToken,
+  pushedQueues: readonly string[] = [],
+): string[] {
+  const written = withUnknowns(sections, isToken);
+  // An entry can be invalid without its tokens. The settings of each entry are then still checked.
+  const definitions = knownDefinitions(sections, isToken) ?? parsePlain({});
   if (definitions === undefined) return [];
-  const streams = finish(planStreams(definitions, { streams: [], policies: [] }));
-  const warnings = [
-    ...finish(definitionWarnings(definitions, streams)),
-    ...filterWarnings(sections),
-  ];
-  return warnings.map(({ message }) => `definitions: ${message}.`);
+  const deployed = { ...NOTHING_DEPLOYED, pushedQueues };
+  return finish(definitionWarnings(plainDocument(written), definitions, deployed))
+    .filter((warning) => !dependsOnToken(warning, written))
+    .map(({ message }) => `definitions: ${message}.`);
 }
 
-function filterWarnings({ groups = [] }: Sections): SettingWarning[] {
-  return groups.flatMap(({ name, filter, match = 'all' }, at) => {
-    const text = JSON.stringify(filter ?? {});
-    const mode = parseMatch(String(match)) ?? 'all';
-    const parsed = parseFilter({ kind: 'json', text, match: mode, matchUnfiltered: false });
-    const entry = { path: `groups[${at}]`, name: String(name) };
-    const warnings = parsed.kind === 'ok' ? (parsed.warnings ?? []) : [];
-    return warnings.map((warning) => withinEntry(warning, entry));
-  });
+function withUnknowns(sections: Sections, isToken: IsToken): Sections {
+  const known = (value: unknown): unknown => {
+    if (isToken(value)) return UNKNOWN;
+    if (Array.isArray(value)) return value.map(known);
+    if (!isFields(value)) return value;
+    return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, known(one)]));
+  };
+  return known(sections) as Sections;
+}
+
+function dependsOnToken({ code, field }: SettingWarning, written: Sections): boolean {
+  if (!MATCHED_CODES.includes(code)) return false;
+  const [, at] = /^queues\[(\d+)\]/.exec(field) ?? [];
+  const { name, delivery_limit, max_attempts, backoff } = asFields(written['queues']?.[Number(at)]);
+  const policies = POLICY_SECTIONS.flatMap((section) => written[section] ?? []);
+  if ([delivery_limit, max_attempts, backoff].includes(UNKNOWN)) return true;
+  return policies.length > 0 && (name === UNKNOWN || JSON.stringify(policies).includes(UNKNOWN));
 }

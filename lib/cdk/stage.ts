@@ -36,6 +36,7 @@ import {
   type Definitions,
   definitionErrors,
   type Fields,
+  nameOf,
   type PushSettings,
   type Sections,
 } from './definitions.ts';
@@ -79,6 +80,8 @@ export class VarveStage extends Construct {
   readonly #callers = new Set<Stack>();
   readonly #grantedNames = new Set<string>();
   readonly #callerAccounts = new Set<string>();
+  /** The queues whose targets other stacks set. */
+  readonly #pushedElsewhere: string[] = [];
   #pushPolicy: Policy | undefined;
 
   /** Uses a stage that another application deploys in the same account and region. */
@@ -112,6 +115,7 @@ export class VarveStage extends Construct {
     );
     const visit = (node: Construct) => {
       if (node !== this) return;
+      this.#noteSettings();
       this.#noteDeadEnds();
       this.#noteOtherAccounts();
       warnOfNonFinite({ definitions: this.#definitions }, (message) =>
@@ -336,13 +340,25 @@ export class VarveStage extends Construct {
     }
   }
 
+  #noteSettings(): void {
+    // The stack that declares the entry of a moved target checks its other settings.
+    const moved = new Map(this.#derived.movedTargets.map((key) => [nameOf(key), key]));
+    const withoutCopy = (entry: Entry): Fields => {
+      const key = entry['push'] ? moved.get(nameOf(entry)) : undefined;
+      return key ? { ...key, push: entry['push'] } : entry;
+    };
+    const sections = Object.fromEntries(
+      Object.entries(this.#definitions).map(([name, all]) => [name, all.map(withoutCopy)]),
+    );
+    for (const message of settingNotes(sections, Token.isUnresolved, this.#pushedElsewhere))
+      note(this, 'setting', message);
+  }
+
   #noteDeadEnds(): void {
     // A moved target copies an entry without its destinations. Its own stack has checked it.
     if (this.#derived.movedTargets.length > 0) return;
     for (const message of deadLetterNotes(this.#definitions, Token.isUnresolved))
       note(this, 'dead-letters', message);
-    for (const message of settingNotes(this.#definitions, Token.isUnresolved))
-      note(this, 'setting', message);
     // An attached stage uses what another application declares.
     if (this.constructor === VarveStage) return;
     for (const message of unknownNameNotes(
@@ -371,6 +387,7 @@ export class VarveStage extends Construct {
       attached.#derived.movedTargets.push(key);
       if (this.#derived.timeouts.includes(key)) attached.#derived.timeouts.push(key);
       entry['push'] = undefined;
+      if (section === 'queues') this.#pushedElsewhere.push(String(entry['name']));
       other.addStackDependency(own);
     }
   }

@@ -1,6 +1,6 @@
 /** Turns the description of a resource back into its declaration, so that it can be declared again. */
 import { asFields } from '../wire/fields.ts';
-import { apiFields } from './options.ts';
+import { apiNames } from './options.ts';
 
 type Fields = { readonly [name: string]: unknown };
 
@@ -59,9 +59,9 @@ export function isDescription(kind: keyof typeof FORMS, given: object): boolean 
   return FORMS[kind].evidence.some((names) => names.split(' ').every(has));
 }
 
-/** Returns the API's fields. A setting that is given beside a description overrides the described one. */
+/** Returns the API's fields, with their values as they were given. A setting that is given beside a description overrides the described one. */
 export function declarationOf(kind: keyof typeof FORMS, given: object): Fields {
-  const all = apiFields(given);
+  const all = apiNames(given);
   if (!isDescription(kind, given)) return all;
   const { settings, ...fields } = all;
   const mistakes: Record<string, unknown> = {};

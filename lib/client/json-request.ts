@@ -1,12 +1,18 @@
 /** Sends a JSON request, and reports the warnings of its body and its response. */
+import { withoutSpelledUnits } from './internal/spelled-units.ts';
 import { warnOfNonFinite, withWarnings } from './options.ts';
 import type { DeliveryTools } from './publish-delivery.ts';
 import type { ClientRequest } from './transport.ts';
 
+interface JsonCall extends Omit<ClientRequest, 'body' | 'signal'> {
+  /** The body as the caller gave it, before its times were converted. */
+  readonly written?: object | string | undefined;
+}
+
 /** Encodes `body` at once, unless it is JSON text. Each call of the result makes one attempt. */
 export function jsonRequest(
   { transport, warn }: Pick<DeliveryTools, 'transport' | 'warn'>,
-  request: Omit<ClientRequest, 'body' | 'signal'>,
+  { written, ...request }: JsonCall,
   body: object | string | undefined,
 ): (signal: AbortSignal) => Promise<Uint8Array> {
   const content = body && {
@@ -15,7 +21,7 @@ export function jsonRequest(
   };
   return async (signal) => {
     const { bytes } = await transport.exchange({ ...request, ...content, signal });
-    withWarnings(parseIfWarning(bytes), warn);
+    withWarnings(withoutSpelledUnits(parseIfWarning(bytes), written), warn);
     return bytes;
   };
 }

@@ -8,6 +8,7 @@ import { parseWithMessage } from './exact-json.ts';
 import { jsonText } from './json-request.ts';
 import type { JsonMembers } from './message.ts';
 import { encodeLine } from './message-lines.ts';
+import { apiFields } from './options.ts';
 import type { OutgoingDelay } from './outgoing-delay.ts';
 import { type OutgoingMessage, prepareMessage } from './outgoing-message.ts';
 import type { DeliveryTools } from './publish-delivery.ts';
@@ -130,7 +131,7 @@ export class Schedule<Input = unknown> {
     const { warn } = this.#resource.tools;
     const entry = prepareMessage(message as OutgoingMessage, warn);
     const line = encodeLine(entry);
-    const fields = jsonText(declarationOf('schedule', settings), warn).slice(1, -1);
+    const fields = jsonText(apiFields(declarationOf('schedule', settings)), warn).slice(1, -1);
     // Joined as text, so that numbers in the headers keep their digits.
     const body = `{${fields && `${fields},`}"message":${new TextDecoder().decode(line).trim()}}`;
     if (destination?.schema)

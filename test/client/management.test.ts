@@ -285,7 +285,10 @@ test('the client calls every operation of the API, except for its documentation'
     ({ route }) => route,
   );
   expect(unused).toEqual([FOR_OLDER_SERVERS, 'get /v1/openapi.json', 'get /v1/docs']);
-  expect(onWarning).not.toHaveBeenCalled();
+  expect(onWarning.mock.calls.flat()).toEqual([
+    expect.stringContaining('has no backoff'),
+    expect.stringContaining('has no dead_letter_queue'),
+  ]);
 });
 
 test('lists continue across pages', async ({ api }) => {

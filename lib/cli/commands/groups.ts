@@ -18,12 +18,12 @@ import {
   withSet,
   withYes,
 } from '../shared/arguments.ts';
-import { settingsWithBackoff, withBackoff, writtenSettings } from '../shared/backoff.ts';
+import { settingsWithBackoff, withBackoff } from '../shared/backoff.ts';
 import type { Context } from '../shared/context.ts';
 import { withFairness, withRateSetting } from '../shared/fairness.ts';
 import { withFilter } from '../shared/filter-flags.ts';
 import { updateGuarded, withGuard } from '../shared/guard-removals.ts';
-import { warnOfUnits } from '../shared/unit-warnings.ts';
+import { warnOfSettings } from '../shared/warn-first.ts';
 import { bodyPreview } from './read.ts';
 import { receive, withReceive } from './receive.ts';
 import { explainOlder, retry, withRetry, withWaiting } from './retry.ts';
@@ -108,11 +108,9 @@ function addSettings(groups: Command, context: Context, group: GroupOf): void {
       position,
     )
     .action(async (stream, name, options) => {
-      await warnOfUnits(context, writtenSettings(options), (client) =>
-        group(stream, name, client).info(),
-      );
-      const flags = await withRateSetting(options);
-      const created = await group(stream, name).create(await settingsWithBackoff(flags));
+      const settings = await settingsWithBackoff<object>(await withRateSetting(options));
+      await warnOfSettings(context, settings, (client) => group(stream, name, client).info());
+      const created = await group(stream, name).create(settings);
       const { dead_left_behind: dead } = created;
       const info = await unlessForbidden(group(stream, name).info());
       await context.print(
@@ -130,12 +128,11 @@ function addSettings(groups: Command, context: Context, group: GroupOf): void {
         (await group(stream, name).info()).settings[setting];
       await updateGuarded(context, {
         open: (client) => group(stream, name, client),
-        present: (client) => group(stream, name, client).info(),
+        subject: (client) => group(stream, name, client).info(),
         settings: await settingsWithBackoff<Parameters<Group['previewUpdate']>[0]>(
           await withRateSetting(options, presentOf('rate_per_key')),
           presentOf('backoff'),
         ),
-        written: writtenSettings(options),
         summary: `updated group ${name}`,
         dryRun,
         yes,

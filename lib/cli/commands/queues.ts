@@ -19,12 +19,12 @@ import {
   withSet,
   withYes,
 } from '../shared/arguments.ts';
-import { settingsWithBackoff, withBackoff, writtenSettings } from '../shared/backoff.ts';
+import { settingsWithBackoff, withBackoff } from '../shared/backoff.ts';
 import type { Context } from '../shared/context.ts';
 import { confirmRemoval, delayedField } from '../shared/delayed-look.ts';
 import { withFairness, withRateSetting } from '../shared/fairness.ts';
 import { updateGuarded, withGuard } from '../shared/guard-removals.ts';
-import { warnOfUnits } from '../shared/unit-warnings.ts';
+import { warnOfSettings } from '../shared/warn-first.ts';
 import { explainEmptySelection, printErrorCounts, retrySelected } from './groups.ts';
 import { messageLines } from './read.ts';
 import { receive, withReceive } from './receive.ts';
@@ -62,22 +62,17 @@ export function addQueues(program: Command, context: Context): void {
     .description('create a queue unless it exists')
     .option('--max-priority <number>', 'deliver by priority, up to this one', integer)
     .action(async (name, options) => {
-      await warnOfUnits(context, writtenSettings(options), (client) =>
-        client.queue(name).describe(),
-      );
-      await context.print(
-        await queue(name).declare(await settingsWithBackoff(await withRateSetting(options))),
-        `queue ${name} is ready`,
-      );
+      const settings = await settingsWithBackoff<QueueSettings>(await withRateSetting(options));
+      await warnOfSettings(context, settings, { queue: name });
+      await context.print(await queue(name).declare(settings), `queue ${name} is ready`);
     });
   withGuard(withSettings(queues.command('update <queue>')))
     .description('change settings')
     .action(async (name, { dryRun, yes, ...options }) =>
       updateGuarded(context, {
         open: (client) => client.queue(name),
-        present: (client) => client.queue(name).describe(),
+        subject: { queue: name },
         settings: await updatedSettings(queue(name), options),
-        written: writtenSettings(options),
         summary: `updated queue ${name}`,
         dryRun,
         yes,

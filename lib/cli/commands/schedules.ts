@@ -12,7 +12,7 @@ import {
   pairs,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
-import { withDelayWarning } from '../shared/unit-warnings.ts';
+import { withDelayWarning } from '../shared/warn-first.ts';
 import { contentTypeOf } from './publish.ts';
 
 export function addSchedules(program: Command, context: Context): void {

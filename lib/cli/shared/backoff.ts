@@ -31,31 +31,28 @@ function durationText(text: string): string {
   return text;
 }
 
-/** The settings with their units as the user wrote them. */
-export function writtenSettings({ backoff: base, backoffCap: cap, ...flags }: Flags): object {
-  return { backoff: { base, cap }, ...settingsOf<object>(flags) };
-}
-
 /** Keeps the fields of the `current` backoff that no flag sets, but raises a cap that is below the new base. */
 export async function settingsWithBackoff<Settings>(
   { backoff: baseText, backoffCap: capText, ...flags }: Flags,
   current?: () => Promise<unknown>,
 ): Promise<Settings> {
-  const base = baseText === undefined ? undefined : milliseconds(baseText);
-  const backoffCap = capText === undefined ? undefined : milliseconds(capText);
-  if (base === undefined && backoffCap === undefined) return settingsOf(flags);
+  if (baseText === undefined && capText === undefined) return settingsOf(flags);
   const kept = asFields(await current?.());
-  const isAboveCap =
-    (base ?? 0) > (kept['cap'] ? milliseconds(String(kept['cap'])) : BACK_OFF_DEFAULT.capMs);
+  const baseMs = baseText === undefined ? 0 : milliseconds(baseText);
+  const keptCapMs = kept['cap'] ? milliseconds(String(kept['cap'])) : BACK_OFF_DEFAULT.capMs;
   const backoff = {
     ...kept,
-    base: withUnit(base) ?? kept['base'],
-    cap: withUnit(backoffCap ?? (isAboveCap ? base : undefined)) ?? kept['cap'],
+    base: withUnit(baseText) ?? kept['base'],
+    cap: withUnit(capText) ?? (baseMs > keptCapMs ? unambiguous(baseMs) : kept['cap']),
   };
   return { backoff, ...settingsOf<Settings>(flags) };
 }
 
-/** The server warns of a number that could be seconds. */
-function withUnit(ms: number | undefined): string | undefined {
-  return ms === undefined ? undefined : formatDuration(ms);
+/** In the form that every service reads. A bare `M` stays as it is, and so gets its warning (SPEC T38). */
+function withUnit(text: string | undefined): string | undefined {
+  return text === undefined || /^[\d.]+ ?M$/.test(text) ? text : unambiguous(milliseconds(text));
+}
+
+function unambiguous(ms: number): string {
+  return formatDuration(ms).replace(/M$/, 'month');
 }

@@ -30,6 +30,9 @@ interface GlobalOptions {
 /** A wrong address fails within a second. Once the service has responded, the full policy applies. */
 const FIRST_CONTACT_ATTEMPTS = 3;
 
+/** A follower can meet several restores, and `varve dev` several versions of its file. Each has its own text. */
+const RECURRING_CODES: readonly string[] = ['stream_restored', 'ambiguous_unit'];
+
 export class Context {
   readonly host: Host;
   readonly options: GlobalOptions;
@@ -38,6 +41,7 @@ export class Context {
   /** The URLs that have responded to the command. */
   readonly responders: Set<string>;
   readonly #warned = new Set<string>();
+  readonly #ignored = new Set<string>();
   #client: Client | undefined;
   #signedFetch: Promise<typeof fetch> | undefined;
 
@@ -162,21 +166,20 @@ export class Context {
     return abort.signal;
   }
 
-  /** For a warning of the service that does not apply to this command. */
-  ignoreWarning(code: string, field: string): void {
-    this.#warned.add(`${code} ${field}`);
+  /** For a warning that does not apply to this command. Without a field, for every warning with the code. */
+  ignoreWarning(code: string, field?: string): void {
+    this.#ignored.add(field === undefined ? code : `${code} ${field}`);
   }
 
   /** Prints each kind once, because an upload repeats it in every batch. */
-  async #printWarnings(response: Response): Promise<void> {
-    for (const { code, field, message } of await warningsIn(response)) {
-      // A follower can meet several restores, and each takes it back.
-      const kind = code === 'stream_restored' ? message : `${code} ${field}`;
-      // The field of an import or a policy has a path, and no flag.
-      const text = /^dead_letter_/.test(field) ? withDeadLetterFlags(message) : message;
-      if (!this.#warned.has(kind)) this.warn(`warning: ${text}`);
-      this.#warned.add(kind).add(message);
-    }
+  printWarning({ code, field, message }: Warning): void {
+    const place = `${code} ${field}`;
+    const kind = RECURRING_CODES.includes(code) ? message : place;
+    // The field of an import or a policy has a path, and no flag.
+    const text = /^dead_letter_/.test(field) ? withDeadLetterFlags(message) : message;
+    const isIgnored = this.#ignored.has(code) || this.#ignored.has(place);
+    if (!isIgnored && !this.#warned.has(kind)) this.warn(`warning: ${text}`);
+    this.#warned.add(kind).add(message);
   }
 
   /** A further client, with its own number of attempts. The signal ends its retries. It never retries `finalCode`. */
@@ -191,7 +194,7 @@ export class Context {
         const response = await rejectWrappedResult(await this.fetch(input, init));
         isReachable = true;
         this.responders.add(url);
-        await this.#printWarnings(response);
+        for (const warning of await warningsIn(response)) this.printWarning(warning);
         return response;
       },
       onWarning: (message) => {

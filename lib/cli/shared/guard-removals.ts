@@ -5,7 +5,7 @@ import type { Client, ImportResult, Preview, Removals } from '../../client/conne
 import { removalNotes } from '../../health/removals.ts';
 import type { Context } from './context.ts';
 import { canCountDown, countDown } from './countdown.ts';
-import { warnOfDefinedUnits, warnOfUnits } from './unit-warnings.ts';
+import { type Subject, warnOfDefinitions, warnOfSettings } from './warn-first.ts';
 
 interface GuardFlags {
   readonly dryRun?: boolean | undefined;
@@ -25,10 +25,8 @@ interface Updatable<Settings> {
 
 interface Update<Settings> extends GuardFlags {
   open(client: Client): Updatable<Settings>;
-  present(client: Client): Promise<object>;
+  readonly subject: Subject;
   readonly settings: Settings;
-  /** The settings as the user wrote them, if they differ. */
-  readonly written?: object;
   readonly summary: string;
 }
 
@@ -44,11 +42,11 @@ export function withGuard(command: Command): Command {
     .option('-y, --yes', 'do not count down on a terminal before messages are removed');
 }
 
-export async function updateGuarded<Settings>(
+export async function updateGuarded<Settings extends object>(
   context: Context,
-  { open, present, settings, written, summary, ...flags }: Update<Settings>,
+  { open, subject, settings, summary, ...flags }: Update<Settings>,
 ): Promise<void> {
-  await warnOfUnits(context, written ?? settings, present);
+  await warnOfSettings(context, settings, subject);
   await runGuarded(context, flags, {
     preview: (client) => open(client).previewUpdate(settings),
     run: async () => context.print(await open(context.client).update(settings), summary),
@@ -74,13 +72,17 @@ export async function guardImport(
   const planned = await tryPreview(context, (client) =>
     client.definitions.apply(json, { ...options, dryRun: true }),
   );
-  if (planned) warnOfImport(context, json, planned);
+  if (planned) await warnOfImport(context, json, planned);
   await announceRemovals(context, planned?.removals, yes);
 }
 
 /** On standard error, because scripts read the changes that a dry run prints. */
-export function noteDryImport(context: Context, json: string, result: ImportResult): void {
-  warnOfImport(context, json, result);
+export async function noteDryImport(
+  context: Context,
+  json: string,
+  result: ImportResult,
+): Promise<void> {
+  await warnOfImport(context, json, result);
   for (const note of result.removals ? dryRunNotes(result.removals) : []) context.warn(note);
 }
 
@@ -90,8 +92,8 @@ function dryRunNotes(removals: Removals): readonly string[] {
   return removals.later === undefined ? [...notes, ONLY_ESTIMATED] : notes;
 }
 
-function warnOfImport(context: Context, json: string, planned: ImportResult): void {
-  warnOfDefinedUnits(context, json, planned);
+async function warnOfImport(context: Context, json: string, planned: ImportResult): Promise<void> {
+  await warnOfDefinitions(context, json, planned);
   if (planned.removals === undefined) context.warn(TOO_OLD);
 }
 

@@ -33,6 +33,7 @@ const TIME_FIELDS: ReadonlySet<string> = new Set([
 /** Settings that consist of further settings. Other objects, such as filters, are user data. */
 const PARENT_FIELDS: ReadonlySet<string> = new Set([
   'backoff',
+  'deduplication',
   'definition',
   'rate',
   'rate_per_key',

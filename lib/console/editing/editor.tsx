@@ -3,6 +3,7 @@
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { Preview } from '../../client/connect.ts';
+import { comingWarnings } from '../../health/coming-warnings.ts';
 import { backlogNote, leftBehindNote } from '../../health/units.ts';
 import { asFields } from '../../wire/fields.ts';
 import { Action, Input, type Values } from '../shared/forms.tsx';
@@ -10,7 +11,7 @@ import { Await } from '../shared/layout.tsx';
 import { navigate } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
-import { removalCautions, unitCautions } from './cautions.ts';
+import { cautionsOf } from './cautions.ts';
 import { bodyOf, type Field, fieldsOf, type Schema, textsOf } from './schema-fields.ts';
 
 /** The part of the OpenAPI document that describes request bodies. */
@@ -49,6 +50,8 @@ interface EditorProps {
   save: (body: never, name: string) => Promise<string>;
   /** Asks what `save` would remove. */
   preview?: (body: never, name: string) => Promise<Preview>;
+  /** Finds the warnings that depend on more than `current`. */
+  warnings?: ((body: never, name: string) => Promise<Preview['warnings']>) | undefined;
 }
 
 type Read = (values: Values) => object;
@@ -62,10 +65,10 @@ export function Editor(props: EditorProps): VNode {
   const run = (values: Values) => props.save(bodyFrom(values) as never, values['name'] ?? '');
   const check = async (values: Values): Promise<readonly string[]> => {
     const body = bodyFrom(values);
-    const removals = props.preview
-      ? await removalCautions(props.preview(body as never, values['name'] ?? ''))
-      : [];
-    return [...unitCautions(body, props.current), ...removals];
+    const name = values['name'] ?? '';
+    const warnings = await (props.warnings?.(body as never, name) ??
+      comingWarnings(body, async () => props.current));
+    return await cautionsOf(props.preview?.(body as never, name), warnings);
   };
   return (
     <Action
@@ -157,7 +160,7 @@ export function Delete({
     return `Deleted ${name}.`;
   };
   const check = async (): Promise<readonly string[]> =>
-    resource.previewDelete ? await removalCautions(resource.previewDelete()) : [];
+    await cautionsOf(resource.previewDelete?.());
   return (
     <Action label={label} tone="danger" title={`Delete ${name}?`} run={run} check={check}>
       <p>{children}</p>

@@ -1,6 +1,7 @@
 /** The editors of streams, queues, super streams, exchanges and groups. */
 import type { VNode } from 'preact';
 import type { Group } from '../../client/connect.ts';
+import { comingQueueWarnings } from '../../health/coming-warnings.ts';
 import { href, navigate } from '../shared/location.ts';
 import { client } from '../shared/session.ts';
 import { confirmation, Editor } from './editor.tsx';
@@ -23,6 +24,9 @@ export function Create({ kind }: { kind: keyof typeof KINDS }): VNode {
       title={`New ${kind}`}
       operation={`put ${section}/{${kind.replace(' ', '_')}}`}
       main={KINDS[kind].main}
+      warnings={
+        kind === 'queue' ? (body, name) => comingQueueWarnings(client, name, body) : undefined
+      }
       save={async (body, name) => {
         const resource: { declare(settings: never): Promise<object> } = KINDS[kind].open(name);
         const created = await resource.declare(body);
@@ -50,6 +54,7 @@ export function Edit({
       main={KINDS[kind].main}
       omit={['type', 'max_priority']}
       current={settings}
+      warnings={kind === 'queue' ? (body) => comingQueueWarnings(client, name, body) : undefined}
       preview={(body) => KINDS[kind].open(name).previewUpdate(body)}
       save={(body) =>
         KINDS[kind]

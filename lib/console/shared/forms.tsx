@@ -167,12 +167,16 @@ export function Action(props: ActionProps): VNode {
   );
 }
 
-/** Appends the warnings that arrive during an action to its confirmation. */
-async function withWarnings(run: () => Promise<string>): Promise<string> {
+/** Appends the warnings that arrive during an action to its confirmation, unless the user has accepted them. */
+async function withWarnings(
+  run: () => Promise<string>,
+  accepted: readonly string[],
+): Promise<string> {
   const warnings = new Set<string>();
   const add = (event: Event) => warnings.add(`Warning: ${(event as CustomEvent<string>).detail}.`);
   events.addEventListener('warning', add);
   const confirmation = await run().finally(() => events.removeEventListener('warning', add));
+  for (const caution of accepted) warnings.delete(`${caution}.`);
   return [confirmation, ...warnings].join(' ');
 }
 
@@ -215,7 +219,7 @@ function Dialog({
   const submit = async ({ [ACCEPTED]: isAccepted, ...values }: Values) => {
     const found = isAccepted ? [] : ((await check?.(values)) ?? []);
     if (found.length > 0) return setCautions(found);
-    const detail = await withWarnings(() => run(values));
+    const detail = await withWarnings(() => run(values), cautions);
     close();
     events.dispatchEvent(new CustomEvent('done', { detail }));
     refresh();

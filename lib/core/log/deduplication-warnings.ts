@@ -4,6 +4,7 @@ import { describeValue, quote } from '../quote.ts';
 import { SMALL_CACHE_MAX, TTL_HEADER } from './deduplication.ts';
 import type { Fields } from './field-table.ts';
 import { DEDUPLICATION_HEADER, type WarningList } from './header-warnings.ts';
+import type { SettingWarning } from './setting-warnings.ts';
 
 export const EVICTS_EARLY_CODE = 'deduplication_evicts_early';
 
@@ -62,14 +63,14 @@ function checkValue(
 }
 
 /** A declaration that sets the time but not the count probably expects only the time to apply. */
-export function checkCacheSize(given: unknown, field: string, warnings: WarningList): void {
+export function cacheSizeWarning(given: unknown, field: string): SettingWarning | undefined {
   const { cache_ttl: ttl, cache_size: size } = asFields(given);
-  if ((ttl ?? null) === null || (size ?? null) !== null) return;
-  warnings.add(
-    EVICTS_EARLY_CODE,
-    `${field}.cache_size`,
-    `${field}.cache_size is ${SMALL_CACHE_MAX} by default, so a value is forgotten after ${SMALL_CACHE_MAX} newer ones even within its cache_ttl; set cache_size, or ${USE_A_KEY}`,
-  );
+  if ((ttl ?? null) === null || (size ?? null) !== null) return undefined;
+  return {
+    code: EVICTS_EARLY_CODE,
+    field: `${field}.cache_size`,
+    message: `${field}.cache_size is ${SMALL_CACHE_MAX} by default, so a value is forgotten after ${SMALL_CACHE_MAX} newer ones even within its cache_ttl; set cache_size, or ${USE_A_KEY}`,
+  };
 }
 
 export function evictionAdvice(cacheSize: number, lastedMs: number): string {

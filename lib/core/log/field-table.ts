@@ -19,6 +19,8 @@ export interface DurationShape extends Bounds {
   readonly kind: 'duration';
   /** A smaller number without a unit gets a warning. */
   readonly plausibleMs: number;
+  /** A wait that is usually short, so that a bare `M` gets a warning. */
+  readonly isDelay: boolean;
 }
 
 export type FieldShape =
@@ -293,10 +295,10 @@ export function enumType<const Value extends string>(values: readonly Value[]): 
 
 export function durationType(
   bounds: Bounds,
-  { caseSensitive = false, plausibleMs = 1_000 } = {},
+  { caseSensitive = false, plausibleMs = 1_000, isDelay = false } = {},
 ): FieldType<number> {
   return {
-    shape: { kind: 'duration', ...bounds, plausibleMs },
+    shape: { kind: 'duration', ...bounds, plausibleMs, isDelay },
     compact: (input) =>
       typeof input === 'string' && parseDuration(input).kind === 'ok'
         ? withUnitSymbols(input)

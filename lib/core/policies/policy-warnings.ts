@@ -117,7 +117,7 @@ function streamsByPolicy(
 }
 
 /** Yields after each stream. */
-export function* definitionWarnings(
+export function* plannedStreamWarnings(
   { policies }: Definitions,
   streams: readonly PlannedStream[],
 ): Generator<void, SettingWarning[]> {

@@ -7,6 +7,7 @@ import { CANONICAL_DEPTH_MAX } from '../../core/exchanges/canonical-json.ts';
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { parseQueueName, parseStreamName } from '../../core/log/ids.ts';
 import { publicKind } from '../../core/queues/queue.ts';
+import { bindingWarnings } from '../../core/warnings/binding-warnings.ts';
 import { authorizeBinding } from '../../services/access/authorize.ts';
 import { authorizeOwner } from '../../services/access/exclusive-queues.ts';
 import { listReadableBindings } from '../../services/access/readable-lists.ts';
@@ -84,8 +85,8 @@ export const bindingRoutes: readonly Route[] = [
       const request = { principal, source, ...body };
       await authorizeQueue(components, request);
       const bound = await bindExchange(components, request);
-      warnings.checkBinding({ source, routing_key: body.routingKey });
-      if (bound.source.settings.delayed) warnings.checkDelayedWindow(bound.windowMs);
+      const delayedWindowMs = bound.source.settings.delayed ? bound.windowMs : undefined;
+      warnings.addAll(bindingWarnings({ source, routingKey: body.routingKey, delayedWindowMs }));
       return { created: bound.created, value: serializeBinding(source, bound.binding) };
     },
   }),

@@ -22,14 +22,13 @@ import {
 } from '../body/json-body.ts';
 import { DECLARATION_BYTES_MAX, withEncodedMessage } from '../schedules/schedule.schemas.ts';
 import { fieldText } from '../shared/control-body.ts';
-import type { Warnings } from '../shared/warnings.ts';
 
 /** Fits a super stream with the most and the longest binding keys. */
 const ENTRY_BYTES_MAX = 300_000;
 const SECTIONS_MAX = 100;
 const SCALAR_BYTES_MAX = 100;
 
-export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): DefinitionsDocument {
+export function definitionsDocument(bytes: Uint8Array): DefinitionsDocument {
   requireJson(bytes, 'the body');
   if (!isObjectAt(bytes, pieceOf(bytes)))
     throw invalid('the body', 'the body must be a JSON object');
@@ -38,8 +37,6 @@ export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): Defi
     for (const [at, { start, end }] of entries.entries()) {
       const [path, text] = [`${key}[${at}]`, bytes.subarray(start, end)];
       const entry = parseExactJson(text, path);
-      warnings.checkSettings(entry, `${path}.`);
-      if (key === 'bindings') warnings.checkBinding(asFields(entry), `${path}.`);
       yield isObjectAt(bytes, { start })
         ? withVerbatimParts(key, asFields(entry), { text, path })
         : entry;

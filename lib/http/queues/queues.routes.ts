@@ -11,6 +11,7 @@ import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import { parseCursor } from '../../core/queues/plan-redrive.ts';
 import type { QueueSettings } from '../../core/queues/queue-settings.ts';
 import { parseQueueSettings, QUEUE_ALIASES } from '../../core/queues/queue-settings.ts';
+import { queueChange } from '../../core/warnings/entry-warnings.ts';
 import { authorize } from '../../services/access/authorize.ts';
 import { listReadableQueues } from '../../services/access/readable-lists.ts';
 import { checkRoutes } from '../../services/dead-letters/check-routes.ts';
@@ -168,6 +169,7 @@ export const queueRoutes: readonly Route[] = [
         principal,
         settings,
       });
+      if (created) request.warnings.checkChange(queueChange(undefined, description));
       if (created) request.warnings.addAll(await checkNewQueue(components, description));
       return { created, value: await checkedQueue(request, principal, description) };
     },
@@ -223,10 +225,15 @@ export const queueRoutes: readonly Route[] = [
     errors: [...errors, ...SETTING_ERRORS, 'settings_mismatch'],
     example: { body: '{"max_length":10000}' },
     async handle({ principal, components, params, body, request }) {
+      let before: Fields | undefined;
       const changed = await changeQueue(components, params.queue, {
         principal,
-        change: (declared) => changedQueueSettings(declared, body),
+        change(declared) {
+          before = declared;
+          return changedQueueSettings(declared, body);
+        },
       });
+      request.warnings.checkChange(queueChange(before, changed));
       return await checkedQueue(request, principal, changed);
     },
   }),

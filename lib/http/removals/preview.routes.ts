@@ -4,10 +4,20 @@
  */
 import * as z from 'zod';
 import type { Permission, Principal } from '../../core/access/permission.ts';
+import { groupFields } from '../../core/groups/parse-group.ts';
 import { tryParse } from '../../core/log/field-table.ts';
-import { isPolicy, type PolicyKind, parsePolicy } from '../../core/policies/policy.ts';
+import {
+  isPolicy,
+  neverAppliesWarning,
+  type PolicyKind,
+  parsePolicy,
+} from '../../core/policies/policy.ts';
+import { QUEUE_GROUP } from '../../core/queues/queue.ts';
+import { queueChange } from '../../core/warnings/entry-warnings.ts';
+import type { GroupChange } from '../../services/groups/declare-group.ts';
 import { withPolicies } from '../../services/policies/change-policies.ts';
 import { checkPreviewedPolicy } from '../../services/policies/check-shadows.ts';
+import { listGroups } from '../../services/policies/export-definitions.ts';
 import { estimateRemovals, type PlannedChange } from '../../services/removals/estimate-removals.ts';
 import {
   loadPartitionEntries,
@@ -91,11 +101,12 @@ function policyPreviews(kind: PolicyKind): readonly Route[] {
       body: policyBody(kind),
       async plan({ components, principal, warnings }, { policy: name }, body) {
         const { policy } = accepted(tryParse(() => ({ policy: parsePolicy(kind, name, body) })));
-        const { after, changes, listed } = await planPolicyChange(components, (before) =>
-          withPolicies(before, [policy]),
-        );
+        const { after, changes, listed } = await planPolicyChange(components, (before) => {
+          warnings.checkChange({ before: before.find(isPolicy(policy)) });
+          return withPolicies(before, [policy]);
+        });
         if (listed === undefined) return changes;
-        warnings.checkPolicy(policy);
+        warnings.addAll([neverAppliesWarning(policy)]);
         warnings.addAll(
           await checkPreviewedPolicy(components.clock, principal, { policy, after, listed }),
         );
@@ -131,6 +142,13 @@ function policyPreviews(kind: PolicyKind): readonly Route[] {
   ];
 }
 
+function checked(change: GroupChange['change'], warnings: Warnings): GroupChange['change'] {
+  return (before) => {
+    warnings.checkChange({ before: groupFields(before) });
+    return change(before);
+  };
+}
+
 export const previewRoutes: readonly Route[] = [
   previewRoute({
     id: 'previewStreamChange',
@@ -139,9 +157,10 @@ export const previewRoutes: readonly Route[] = [
     change: 'an update of a stream',
     errors: [...STREAM_CHANGE_ERRORS, 'forbidden'],
     body: streamChangeBody,
-    async plan({ components }, { stream }, change) {
+    async plan({ components, warnings }, { stream }, change) {
       const entry = await loadStreamEntry(components, stream);
       rejectPartition(entry, 'changed');
+      warnings.checkChange({ before: entry.settings });
       return [planStreamChange(entry, change)];
     },
   }),
@@ -152,8 +171,9 @@ export const previewRoutes: readonly Route[] = [
     change: 'an update of a super stream',
     errors: [...STREAM_CHANGE_ERRORS, 'super_stream_not_found'],
     body: superStreamChangeBody,
-    async plan({ components }, { super_stream: name }, change) {
+    async plan({ components, warnings }, { super_stream: name }, change) {
       const entries = await loadPartitionEntries(components, name);
+      warnings.checkChange({ before: entries[0]?.settings });
       return entries.map((entry) => planStreamChange(entry, change));
     },
   }),
@@ -164,9 +184,19 @@ export const previewRoutes: readonly Route[] = [
     change: 'an update of a queue',
     errors: [...STORE_ERRORS, ...SETTING_ERRORS, 'invalid_name', 'queue_not_found'],
     body: queueChangeBody,
-    plan: async ({ components }, { queue }, body) => [
-      await planQueueChange(components, queue, (declared) => changedQueueSettings(declared, body)),
-    ],
+    async plan({ components, warnings }, { queue: name }, body) {
+      const planned = await planQueueChange(components, name, (declared) =>
+        changedQueueSettings(declared, body),
+      );
+      const { entry, stages } = planned;
+      const [group] = await listGroups(components, entry.streamId, [QUEUE_GROUP]);
+      const definition = stages[0]?.queue;
+      if (definition)
+        warnings.checkChange(
+          queueChange(entry.settings.queue?.declared, { definition, push: group?.push }),
+        );
+      return [planned];
+    },
   }),
   previewRoute({
     id: 'previewGroupChange',
@@ -175,9 +205,12 @@ export const previewRoutes: readonly Route[] = [
     change: 'an update of a group',
     errors: GROUP_ERRORS,
     body: groupChangeBody,
-    async plan({ components }, { stream, group: name }, change) {
+    async plan({ components, warnings }, { stream, group: name }, change) {
       const entry = await loadStreamEntry(components, stream);
-      return await planGroupChange(components, [entry], { name, change });
+      return await planGroupChange(components, [entry], {
+        name,
+        change: checked(change, warnings),
+      });
     },
   }),
   previewRoute({
@@ -187,9 +220,12 @@ export const previewRoutes: readonly Route[] = [
     change: 'an update of a super stream group',
     errors: [...GROUP_ERRORS, 'super_stream_not_found'],
     body: groupChangeBody,
-    async plan({ components }, { super_stream: superStream, group: name }, change) {
+    async plan({ components, warnings }, { super_stream: superStream, group: name }, change) {
       const entries = await loadPartitionEntries(components, superStream);
-      return await planGroupChange(components, entries, { name, change });
+      return await planGroupChange(components, entries, {
+        name,
+        change: checked(change, warnings),
+      });
     },
   }),
   ...policyPreviews('policy'),

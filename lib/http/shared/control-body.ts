@@ -52,7 +52,6 @@ function readJsonDocument(
 ): Promise<JsonDocument | undefined> {
   return readJsonBytes(request, bytesMax, (bytes) => {
     const fields = asObject(parseExactJson(bytes), 'the body');
-    // These settings mean the same in every request that accepts them.
     request.warnings.checkSettings(fields);
     return { fields, textOf: (name: string) => fieldText(bytes, name) };
   });

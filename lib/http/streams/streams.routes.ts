@@ -90,6 +90,7 @@ export const streamRoutes: readonly Route[] = [
     async handle({ principal, components, request, params, body }) {
       const { created, description } = await declareStream(components, params.stream, body);
       if (created) request.warnings.addAll([await checkStreamName(components, params.stream)]);
+      if (created) request.warnings.checkChange({});
       const declared = { principal, settings: body, isCreation: created };
       request.warnings.addAll(await checkStreamSettings(components, description, declared));
       return { created, value: serializeDescription(description) };
@@ -123,6 +124,9 @@ export const streamRoutes: readonly Route[] = [
     errors: [...STREAM_ERRORS, ...SETTING_ERRORS, 'forbidden'],
     example: { body: '{"max_length_bytes":1073741824}' },
     async handle({ principal, components, request, params, body }) {
+      await request.warnings.checkUpdate(
+        async () => (await components.catalog.load(params.stream))?.settings,
+      );
       const description = await changeStream(components, params.stream, body);
       const changed = { ...body, principal };
       request.warnings.addAll(await checkStreamSettings(components, description, changed));

@@ -29,6 +29,7 @@ import {
   describeDeclared,
   describeSuperStream,
   listSuperStreams,
+  loadSuperStream,
 } from '../../services/super-streams/super-streams.ts';
 import { COPY_OPTIONS } from '../body/copied-publish.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
@@ -122,6 +123,7 @@ export const superStreamRoutes: readonly Route[] = [
       });
       const description = await describeDeclared(components, entry).catch(afterWrite);
       request.warnings.addAll([await checkSuperStreamName(components, entry.name)]);
+      if (created) request.warnings.checkChange({});
       const declared = { settings: body?.settings, isCreation: created };
       request.warnings.addAll(await checkSuperStreamSettings(components, entry.name, declared));
       return { created, value: serializeDescription(description) };
@@ -154,6 +156,9 @@ export const superStreamRoutes: readonly Route[] = [
     errors: [...SUPER_STREAM_ERRORS, ...SETTING_ERRORS],
     example: { body: '{"max_age":"30D"}' },
     async handle({ components, request, params: { super_stream: name }, body }) {
+      await request.warnings.checkUpdate(
+        async () => (await loadSuperStream(components, name)).settings,
+      );
       const description = await changeSuperStream(components, name, body);
       request.warnings.addAll(await checkSuperStreamSettings(components, name, body));
       return serializeDescription(description);

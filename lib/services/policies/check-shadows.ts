@@ -3,9 +3,7 @@ import type { Principal } from '../../core/access/permission.ts';
 import { isHiddenStream } from '../../core/log/ids.ts';
 import type { SettingWarning } from '../../core/log/setting-warnings.ts';
 import type { QueueDefinition } from '../../core/log/settings.ts';
-import type { Definitions } from '../../core/policies/definitions.ts';
 import type { NamedStream } from '../../core/policies/matched-settings.ts';
-import { plannedPolicies } from '../../core/policies/planned-streams.ts';
 import {
   KEYS_BY_RESOURCE,
   type Policy,
@@ -13,7 +11,6 @@ import {
   queueKind,
 } from '../../core/policies/policy.ts';
 import {
-  declaredResources,
   exchangeResources,
   type Resource,
   type ShadowSearch,
@@ -27,7 +24,6 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Components } from '../components.ts';
 import { maySee } from '../dead-letters/check-routes.ts';
 import { paced } from '../shared/paced.ts';
-import type { Inventory } from './import-plan.ts';
 import { rankingOf } from './match-policies.ts';
 
 const EXCHANGES_MAX = 1_000;
@@ -102,24 +98,4 @@ export function checkPreviewedPolicy(
 
 function hasExchangeKeys(policy: Policy): boolean {
   return Object.keys(policyValues(policy)).some((key) => key in KEYS_BY_RESOURCE.exchanges);
-}
-
-/** A broker has applied its policies by the same rule, and the import lists the ties in its export. */
-export async function checkImportedPolicies(
-  clock: Clock,
-  definitions: Definitions,
-  inventory: Inventory | undefined,
-): Promise<readonly SettingWarning[]> {
-  if (inventory === undefined || definitions.broker) return [];
-  const keyOf = ({ kind, name }: Resource): string => `${kind} ${name}`;
-  const existing = [
-    ...streamResources(inventory.streams),
-    ...exchangeResources(inventory.exchanges),
-  ];
-  const known = new Set(existing.map(keyOf));
-  return await search(clock, plannedPolicies(definitions, inventory), {
-    changed: definitions.policies,
-    existing,
-    created: declaredResources(definitions).filter((one) => !known.has(keyOf(one))),
-  });
 }

@@ -151,6 +151,8 @@ describe.each(STORES.flatMap((store) => Object.keys(KINDS).map((kind) => [kind, 
         timer,
         onWarning: (one) => warnings.push(one),
       });
+      // The declaration of a queue with one attempt has a warning of its own.
+      warnings.length = 0;
       await publish(1);
       const stop = endWithTest();
       const observed: unknown[] = [];

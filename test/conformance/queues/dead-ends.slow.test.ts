@@ -177,7 +177,7 @@ test('DL2 DL5: a queue may send rejected messages back to itself', async ({ api 
   expect(await warningsOf(api, 'PUT /v1/queues/q', deadTo('q'))).toEqual([]);
   expect(await change({ max_length: 5, overflow: 'reject-publish' })).toEqual([]);
   expect(await change({ overflow: null })).toEqual([warning(KEY, /only back/)]);
-  expect(await change({ max_length: null, message_ttl: '1m' })).toHaveLength(1);
+  expect(await change({ max_length: null, message_ttl: '1min' })).toHaveLength(1);
 });
 
 test('DL2: a binding to a deleted queue leads nowhere', async ({ api }) => {

@@ -1,0 +1,248 @@
+/** Each way of declaring gives the same warnings, once. test/e2e/console has the console's. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+import { App, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
+import { test as base, describe, expect, onTestFinished, vi } from 'vitest';
+import { stringify } from 'yaml';
+import { VarveStage } from '../../lib/cdk/stage.ts';
+import { type Client, connect } from '../../lib/client/connect.ts';
+import { CHANGE_CODES } from '../../lib/core/warnings/entry-warnings.ts';
+import { createApi } from '../support/api.ts';
+import { runCli } from '../support/cli.ts';
+import { listen } from '../support/http/listen.ts';
+import { documentOf, type Entry, SLIPS } from '../support/slips.ts';
+
+const test = base.extend('url', async ({ task: _ }) => {
+  const api = createApi();
+  const listening = await listen(api);
+  onTestFinished(async () => {
+    await listening[Symbol.asyncDispose]();
+    await api.close();
+  });
+  return `http://127.0.0.1:${listening.port}`;
+});
+
+/** Answers as 0.10.0 does: without the warnings about a change, and without `later` in a preview. */
+async function asEarlierService(url: string): Promise<string> {
+  const proxy = createServer(async (request, response) => {
+    const { method = 'GET', url: path = '' } = request;
+    const headers = { 'content-type': 'application/json' };
+    const body = await buffer(request);
+    const answer = await fetch(url + path, { method, headers, ...(body.length > 0 && { body }) });
+    const json = await answer.json();
+    json.warnings = json.warnings?.filter(({ code }) => !CHANGE_CODES.includes(code));
+    if (json.removals) json.removals.later = undefined;
+    response.writeHead(answer.status, headers).end(JSON.stringify(json));
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void proxy.close());
+  await once(proxy, 'listening');
+  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
+
+async function warningsOfCommand(
+  url: string,
+  command: string | readonly string[],
+  document?: object,
+): Promise<string[]> {
+  const input = document ? [stringify(document)] : [];
+  const { code, err } = await runCli(command, { env: { VARVE_URL: url }, input });
+  expect(code, err).toBe(0);
+  return err.split('\n').filter((line) => line.includes('warning:'));
+}
+
+function commandFor({ section, name, settings }: Entry): string[] {
+  const pairs = (fields: object): string[] =>
+    Object.entries(fields).map(
+      ([key, value]) => `${key}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
+    );
+  if (section !== 'policies')
+    return [section, 'create', name, ...pairs(settings).flatMap((pair) => ['--set', pair])];
+  const { pattern, definition, apply_to: applyTo = 'all' } = settings;
+  const flags = ['--apply-to', String(applyTo)];
+  return [section, 'set', name, String(pattern), ...pairs(definition as object), ...flags];
+}
+
+function declare(client: Client, { section, name, settings }: Entry): Promise<object> {
+  if (section === 'policies') return client.policy(name).set(settings as never);
+  return client[section === 'streams' ? 'stream' : 'queue'](name).declare(settings);
+}
+
+function listening(url: string): { readonly client: Client; readonly heard: string[] } {
+  const heard: string[] = [];
+  return { client: connect({ url, onWarning: (message) => heard.push(message) }), heard };
+}
+
+async function byCommands(url: string, entries: readonly Entry[]): Promise<string[]> {
+  const lines: string[] = [];
+  for (const entry of entries) lines.push(...(await warningsOfCommand(url, commandFor(entry))));
+  return lines;
+}
+
+function byFile(url: string, entries: readonly Entry[], flags = ''): Promise<string[]> {
+  return warningsOfCommand(url, `apply -f -${flags}`, documentOf(entries));
+}
+
+function newStack(app: App, name: string): Stack {
+  // Only the built package has the custom resource's bundle.
+  vi.spyOn(lambda.Code, 'fromAsset').mockImplementation(() => lambda.Code.fromCfnParameters());
+  onTestFinished(() => void vi.restoreAllMocks());
+  return new Stack(app, name);
+}
+
+/** Fails for a warning, as `cdk synth --strict` does. */
+function notesOf(app: App): string[] {
+  const messages = app.synth().stacks.flatMap((stack) => stack.messages);
+  expect(messages.filter(({ level }) => level !== 'info')).toEqual([]);
+  return messages.map(({ entry }) => String(entry.data));
+}
+
+const WAYS: Record<string, (url: string, entries: readonly Entry[]) => Promise<string[]>> = {
+  async HTTP(url, entries) {
+    const messages: string[] = [];
+    for (const { section, name, settings } of entries) {
+      const body = JSON.stringify(settings);
+      const response = await fetch(`${url}/v1/${section}/${name}`, { method: 'PUT', body });
+      const { warnings = [] } = await response.json();
+      messages.push(...warnings.map(({ message }) => message));
+    }
+    return messages;
+  },
+  async 'declare()'(url, entries) {
+    const { client, heard } = listening(url);
+    for (const entry of entries) await declare(client, entry);
+    return heard;
+  },
+  async "the client's import"(url, entries) {
+    const { client, heard } = listening(url);
+    await client.definitions.apply(documentOf(entries));
+    return heard;
+  },
+  commands: byCommands,
+  'commands on 0.10.0': async (url, entries) => byCommands(await asEarlierService(url), entries),
+  'a YAML file': byFile,
+  'a dry run': (url, entries) => byFile(url, entries, ' --dry-run'),
+  'a YAML file on 0.10.0': async (url, entries) => byFile(await asEarlierService(url), entries),
+  async CDK(_, entries) {
+    const app = new App();
+    VarveStage.attach(newStack(app, 'shop'), { stage: 'shop', definitions: documentOf(entries) });
+    return notesOf(app);
+  },
+};
+
+describe.each(Object.entries(WAYS))('through %s', (_, way) => {
+  test.for(SLIPS)('IN28: $code is named once', async ({ text, entries }, { url }) => {
+    const messages = await way(url, entries);
+
+    expect(messages.filter((message) => message.includes(text))).toHaveLength(1);
+  });
+});
+
+describe.each([
+  ['this service', async (url: string) => url],
+  ['0.10.0', asEarlierService],
+])('on %s', (_, serviceAt) => {
+  test('T54: an update names its slips before it changes anything', async ({ url }) => {
+    const service = await serviceAt(url);
+    const queue = connect({ url }).queue('q');
+    await queue.declare();
+    const update = 'queues update q --max-attempts 5 --expires 6m --message-ttl 3600';
+
+    expect(await warningsOfCommand(service, `${update} --dry-run`)).toHaveLength(4);
+    expect((await queue.describe()).settings).toEqual({});
+    expect(await warningsOfCommand(service, update)).toHaveLength(4);
+    expect(await warningsOfCommand(service, update)).toEqual([
+      expect.stringContaining('3600 milliseconds'),
+    ]);
+  });
+
+  test('T54 Q17: a command knows of policies and push targets', async ({ url }) => {
+    const service = await serviceAt(url);
+    const { client } = listening(url);
+    const definition = { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'dead' };
+    await client.definitions.apply({
+      policies: [{ name: 'p', pattern: '^q', definition }],
+      queues: [{ name: 'dead' }, { name: 'q', push: { url: 'https://a.example', paused: true } }],
+    });
+    const file = { queues: [{ name: 'q', max_attempts: 6 }] };
+
+    for (const command of ['update q --max-attempts 5', 'create q2 --max-attempts 5 --backoff 1s'])
+      expect(await warningsOfCommand(service, `queues ${command}`)).toEqual([]);
+    expect(await warningsOfCommand(service, 'apply -f -', file)).toEqual([]);
+  });
+});
+
+test('Q17: a queue whose target --without-push leaves out needs no backoff', async ({ url }) => {
+  const settings = { max_attempts: 5, dead_letter_queue: 'dead' };
+  const queues = [
+    { name: 'pushed', ...settings, push: { function: 'f' } },
+    { name: 'pulled', ...settings },
+    { name: 'dead' },
+  ];
+
+  expect(await warningsOfCommand(url, 'apply -f - --without-push', { queues })).toEqual([
+    expect.stringMatching(/"pulled".* has no backoff/),
+  ]);
+});
+
+test('T55: the client sends 6min as 6m, and drops the warning only for the word', async ({
+  url,
+}) => {
+  const heard: string[] = [];
+  const bodies: string[] = [];
+  const client = connect({
+    url,
+    onWarning: (message) => heard.push(message),
+    fetch(input, init) {
+      bodies.push(new TextDecoder().decode(init?.body as Uint8Array));
+      return fetch(input, init);
+    },
+  });
+  const results = [
+    await client.stream('s').declare({ maxAge: '6min' }),
+    await client.stream('s').previewUpdate({ maxAge: '7 minutes' }),
+    await client.stream('s').update({ maxAge: '7 minutes' }),
+    await client.superStream('ss').declare({ partitions: 1, maxAge: '6min' }),
+    await client.stream('s').group('g').create({ inactiveAfter: '6min' }),
+    await client.queue('r').declare({ backoff: { base: '1s', cap: '1 month' } }),
+    await client.policy('p').set({ pattern: '^x', definition: { 'max-age': '6min' } }),
+  ];
+
+  expect(bodies[0]).toBe('{"max_age":"6m"}');
+  expect(results.filter((result) => 'warnings' in result)).toEqual([]);
+  expect(heard).toEqual([]);
+
+  const mixed = await client.queue('q').declare({ messageTtl: '6min', expires: '7m' });
+  expect(mixed).toMatchObject({ warnings: [{ code: 'ambiguous_unit', field: 'expires' }] });
+  expect(heard).toEqual([expect.stringContaining('expires 7m means')]);
+});
+
+test('T55: a command is as quiet for a word', async ({ url }) => {
+  for (const flags of ['--message-ttl 6min', '--backoff 1month', '--backoff 30D'])
+    expect(await warningsOfCommand(url, `queues create q${flags.length} ${flags}`)).toEqual([]);
+});
+
+test('IN28 Q17: two stacks that share a queue and its target note each slip once', () => {
+  const app = new App();
+  const queues = [{ name: 'jobs', max_attempts: 5, message_ttl: '6m' }];
+  const varve = VarveStage.attach(newStack(app, 'data'), { stage: 's', definitions: { queues } });
+  const worker = newStack(app, 'worker');
+  const handler = new lambda.Function(worker, 'Handler', {
+    runtime: lambda.Runtime.NODEJS_24_X,
+    handler: 'index.handler',
+    code: lambda.Code.fromInline('exports.handler = () => {};'),
+  });
+  varve.grant(handler);
+  varve.push({ queue: 'jobs' }, handler);
+  VarveStage.attach(worker, {
+    stage: 's',
+    definitions: { streams: [{ name: 'a', max_age: '7m' }] },
+  });
+
+  expect(notesOf(app).filter((note) => note.includes('varve:setting'))).toEqual([
+    expect.stringContaining('message_ttl 6m means'),
+    expect.stringContaining('has no dead_letter_queue'),
+    expect.stringContaining('max_age 7m means'),
+  ]);
+});

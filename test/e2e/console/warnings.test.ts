@@ -1,0 +1,36 @@
+/** A dialog names each slip once: before it saves, or else in its confirmation. */
+import { expect } from 'vitest';
+import { accept, act, test, textOf } from './browser.ts';
+
+test.for([
+  ['streams', 'Create stream', { 'Max age': '6m' }, '6m means 6 minutes'],
+  ['queues', 'Create queue', { 'Message ttl': '3600' }, '3600 means 3600 milliseconds'],
+  ['queues', 'Create queue', { 'Max attempts': '5' }, 'has no backoff.*has no dead_letter_queue'],
+  ['queues', 'Create queue', { 'Backoff base': '1h' }, 'a base of 1h but a cap of 5m'],
+  ['policies', 'Create policy', { Pattern: '^jobs', Lease: '1min' }, '"a" and "b" both match'],
+  ['queues/jobs/settings', 'Edit settings', { 'Max attempts': '5' }, 'has no backoff'],
+] as const)(
+  'IN28 T54: in %s, %s with %j warns first, and once',
+  async ([view, action, fields, warning], { page, url, varve }) => {
+    await varve.queue('jobs').declare();
+    await varve.policy('a').set({ pattern: '^jobs', definition: { 'max-length': 5 } });
+    await page.goto(`${url}/#/${view}`);
+    const alert = page.getByRole('dialog').getByRole('alert');
+
+    await act(page, action, { ...(action.startsWith('Create') && { Name: 'b' }), ...fields });
+    await textOf(alert).toMatch(new RegExp(warning, 's'));
+    expect((await alert.textContent()).match(new RegExp(warning, 'gs'))).toHaveLength(1);
+    await accept(page, action);
+    await textOf(page.locator('.toast')).toMatch(/^(?:Created b|Saved the \w+)\.$/);
+  },
+);
+
+test('IN28: a warning that only the service can give is in the confirmation', async ({
+  page,
+  url,
+}) => {
+  await page.goto(`${url}/#/streams`);
+  await act(page, 'Create stream', { Name: 'a', 'Max length': '5' });
+
+  await textOf(page.locator('.toast')).toContain('far below one segment');
+});
