@@ -28,7 +28,7 @@ export function removalNotes(
     ...(others.length > 0
       ? [`${plural(others.length, 'other resource')} would lose about ${plural(lost, 'message')}`]
       : []),
-    ...laterShown.map((one) => `${subjectOf(one)} ${LATER} (${one.settings.join(', ')})`),
+    ...laterShown.map((one) => `${subjectOf(one)} ${LATER} ${causeOf(one)}`),
     ...(laterOthers > 0 ? [`${plural(laterOthers, 'other resource')} ${LATER}`] : []),
     ...(complete
       ? []
@@ -42,10 +42,15 @@ function subjectOf({ kind, name }: Pick<Removal, 'kind' | 'name'>): string {
   return `${kind.replace('_', ' ')} ${JSON.stringify(name)}`;
 }
 
+function causeOf({ settings }: Pick<Removal, 'settings'>): string {
+  const names = settings.map((name) => (name === 'delivery_limit' ? 'max_attempts' : name));
+  return `(${names.join(', ')})`;
+}
+
 function removalNote(removal: Removal): string {
-  const { settings, messages, held, deleted_after: idle } = removal;
+  const { messages, held, deleted_after: idle } = removal;
   const subject = subjectOf(removal);
-  const cause = `(${settings.join(', ')})`;
+  const cause = causeOf(removal);
   const fate = removal.dead_lettered ? 'dead-letter' : 'lose';
   const atOnce = messages - held;
   if (idle !== undefined) {

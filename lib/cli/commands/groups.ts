@@ -5,6 +5,7 @@ import type { Client, RetryNowOptions } from '../../client/connect.ts';
 import type { Group } from '../../client/group.ts';
 import { errorText, exampleText } from '../../health/diagnosis.ts';
 import { collect, loadEach, optional } from '../../health/loading.ts';
+import { groupRetriesText, shownSettings } from '../../health/setting-text.ts';
 import { leftBehindNote } from '../../health/units.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
@@ -141,7 +142,16 @@ function addSettings(groups: Command, context: Context, group: GroupOf): void {
   groups
     .command('info <stream> <group>')
     .description('show settings, position and members')
-    .action(async (stream, name) => context.print(await group(stream, name).info()));
+    .action(async (stream, name) => {
+      const info = await group(stream, name).info();
+      const { settings } = info;
+      const shown = {
+        ...info,
+        settings: shownSettings(settings),
+        retries: groupRetriesText(settings),
+      };
+      await context.print(context.options.json ? info : shown);
+    });
   deleteCommand(groups)
     .arguments('<stream> <group>')
     .description('delete a group')

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
 import type { Queue, QueueSettings, Redriven, RedriveOptions } from '../../client/queue.ts';
 import { destinationsText, noReturnAdvice } from '../../health/redriven.ts';
+import { effectiveValues, queueRetriesText, shownSettings } from '../../health/setting-text.ts';
 import {
   byteSize,
   commandGroup,
@@ -53,9 +54,13 @@ export function addQueues(program: Command, context: Context): void {
     .description('list queues')
     .action(({ counts, ...options }) =>
       context.listCounted(
-        context.client.queues(options),
+        withShownSettings(context, context.client.queues(options)),
         'name type created=created_at settings ready unacknowledged members',
-        counts && (({ name }) => queue(name).describe()),
+        counts &&
+          (({ name }) =>
+            queue(name)
+              .describe()
+              .then((info) => forOutput(context, info))),
       ),
     );
   withSettings(queues.command('create <queue>'))
@@ -87,10 +92,10 @@ export function addQueues(program: Command, context: Context): void {
         delayed: await delayedField(context, { queue: name }),
       };
       const { effective_settings, ...rest } = info;
-      const settings = Object.fromEntries(
-        Object.entries(effective_settings).map(([key, { value }]) => [key, value]),
-      );
-      await context.print(context.options.json ? info : { ...rest, settings });
+      const values = effectiveValues(effective_settings);
+      const retries = queueRetriesText(values, info.push !== undefined);
+      const shown = { ...rest, settings: shownSettings(values), ...(retries && { retries }) };
+      await context.print(context.options.json ? info : shown);
     });
   withWaiting(queues.command('errors <queue>'))
     .description('count the dead letters by error type')
@@ -102,6 +107,20 @@ export function addQueues(program: Command, context: Context): void {
     receive(context, queue(name), options),
   );
   addRemovals(queues, context);
+}
+
+function forOutput<Entry extends { readonly settings: object }>(
+  context: Context,
+  entry: Entry,
+): Entry {
+  return context.options.json ? entry : { ...entry, settings: shownSettings(entry.settings) };
+}
+
+async function* withShownSettings<Entry extends { readonly settings: object }>(
+  context: Context,
+  entries: AsyncIterable<Entry>,
+): AsyncGenerator<Entry> {
+  for await (const entry of entries) yield forOutput(context, entry);
 }
 
 /** A flag for one part of a setting keeps the other parts. */

@@ -2,7 +2,8 @@
 
 /** Leaves quoted text, which is the user's, as it is. */
 export function withDeadLetterFlags(advice: string): string {
-  return advice.replace(/"(?:[^"\\]|\\.)*"|\bdead_letter_(?:exchange|routing_key)\b/g, (found) =>
-    found.startsWith('"') ? found : `--${found.replaceAll('_', '-')}`,
+  return advice.replace(
+    /"(?:[^"\\]|\\.)*"|\bdead_letter_(?:queue|exchange|routing_key)\b/g,
+    (found) => (found.startsWith('"') ? found : `--${found.replaceAll('_', '-')}`),
   );
 }

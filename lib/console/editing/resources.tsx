@@ -2,15 +2,14 @@
 import type { VNode } from 'preact';
 import type { Group } from '../../client/connect.ts';
 import { comingQueueWarnings } from '../../health/coming-warnings.ts';
+import { shownSettings } from '../../health/setting-text.ts';
 import { href, navigate } from '../shared/location.ts';
 import { client } from '../shared/session.ts';
 import { confirmation, Editor } from './editor.tsx';
 
-const DEAD_LETTERS = ['dead_letter_exchange', 'dead_letter_routing_key'];
-
 const KINDS = {
   stream: { open: client.stream, main: ['max_age', 'max_length_bytes'] },
-  queue: { open: client.queue, main: ['delivery_limit', 'backoff.base', ...DEAD_LETTERS] },
+  queue: { open: client.queue, main: ['max_attempts', 'backoff.base', 'dead_letter_queue'] },
   'super stream': { open: client.superStream, main: ['partitions', 'max_age'] },
   exchange: { open: client.exchange, main: ['type', 'alternate_exchange'] },
 };
@@ -24,6 +23,7 @@ export function Create({ kind }: { kind: keyof typeof KINDS }): VNode {
       title={`New ${kind}`}
       operation={`put ${section}/{${kind.replace(' ', '_')}}`}
       main={KINDS[kind].main}
+      omit={['delivery_limit']}
       warnings={
         kind === 'queue' ? (body, name) => comingQueueWarnings(client, name, body) : undefined
       }
@@ -52,8 +52,8 @@ export function Edit({
       title={`Settings of ${name}`}
       operation={`patch ${kind.replace(' ', '-')}s/{${kind.replace(' ', '_')}}`}
       main={KINDS[kind].main}
-      omit={['type', 'max_priority']}
-      current={settings}
+      omit={['type', 'max_priority', 'delivery_limit']}
+      current={shownSettings(settings)}
       warnings={kind === 'queue' ? (body) => comingQueueWarnings(client, name, body) : undefined}
       preview={(body) => KINDS[kind].open(name).previewUpdate(body)}
       save={(body) =>
@@ -101,7 +101,7 @@ export function EditGroup({ group, settings }: { group: Group; settings: object 
       title="Settings of the group"
       operation={`patch ${GROUP_PATH}`}
       main={GROUP_MAIN}
-      current={settings}
+      current={shownSettings(settings)}
       preview={(body) => group.previewUpdate(body)}
       save={(body) => group.update(body).then((saved) => confirmation('Saved the settings', saved))}
     />

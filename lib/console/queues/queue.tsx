@@ -3,6 +3,7 @@
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
 import { mqttRoleOf } from '../../health/diagnosis.ts';
+import { effectiveValues, queueRetriesText } from '../../health/setting-text.ts';
 import { bytes, count, duration } from '../../health/units.ts';
 import { Edit } from '../editing/resources.tsx';
 import { PushCard } from '../groups/push.tsx';
@@ -83,7 +84,13 @@ export function QueueView({
                 {!mqttRoleOf(info) && (
                   <PushCard push={client.queue(name).push} isSet={info.push !== undefined} />
                 )}
-                <EffectiveSettings settings={info.effective_settings}>
+                <EffectiveSettings
+                  settings={info.effective_settings}
+                  retries={queueRetriesText(
+                    effectiveValues(info.effective_settings),
+                    info.push !== undefined,
+                  )}
+                >
                   <Edit kind="queue" name={name} settings={info.settings} />
                 </EffectiveSettings>
                 <Removal kind="queue" name={name} messages={info.ready} />

@@ -1,6 +1,7 @@
 /** The settings in effect on a resource, and where each comes from. */
 import type { VNode } from 'preact';
 import type { StreamInfo } from '../../client/connect.ts';
+import { shownEffectiveSettings } from '../../health/setting-text.ts';
 import { bytes } from '../../health/units.ts';
 import { valueText } from './format.ts';
 import { Badge, Card, Table } from './layout.tsx';
@@ -8,15 +9,19 @@ import { href } from './location.ts';
 
 export function EffectiveSettings({
   settings,
+  retries,
   children,
 }: {
   children?: VNode;
+  /** How many attempts a message gets, and over what time. */
+  retries?: string | undefined;
   settings: StreamInfo['effective_settings'];
 }): VNode {
   return (
     <Card title="Effective settings" tools={children}>
+      <Retries text={retries} />
       <Table
-        rows={Object.entries(settings)}
+        rows={Object.entries(shownEffectiveSettings(settings))}
         id={([name]) => name}
         empty="No settings apply."
         columns={[
@@ -31,6 +36,10 @@ export function EffectiveSettings({
       />
     </Card>
   );
+}
+
+export function Retries({ text }: { text: string | undefined }): VNode | null {
+  return text === undefined ? null : <p>A failing message gets {text}.</p>;
 }
 
 function Source({ source }: { source: string }): VNode {

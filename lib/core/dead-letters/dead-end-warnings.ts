@@ -53,6 +53,19 @@ function spelled(name: string, spelling: DeadLetterSource['spelling']): string {
   return (spelling === 'amqp' ? 'x-' : '') + name.replaceAll('_', '-');
 }
 
+/** Policies and AMQP have no `dead_letter_queue`. */
+function queueFix(name: string, spelling: DeadLetterSource['spelling']): string {
+  if (spelling === 'field') return `set dead_letter_queue to ${name} instead`;
+  const exchangeField = spelled('dead_letter_exchange', spelling);
+  return `set ${exchangeField} to "" and ${spelled('dead_letter_routing_key', spelling)} to ${name}`;
+}
+
+/** With the default exchange, the guide calls the routing key `dead_letter_queue` (SPEC Q18). */
+function keyNameOf({ target: { exchange }, spelling }: DeadLetterSource): string {
+  const namesQueue = spelling === 'field' && exchange !== undefined && isDefaultExchange(exchange);
+  return namesQueue ? 'dead_letter_queue' : spelled('dead_letter_routing_key', spelling);
+}
+
 const EXPIRING = {
   problem: 'names a stream that delete_after deletes once it is quiet',
   fix: 'remove delete_after from that stream or exclude it from the policy, or name a queue',
@@ -64,7 +77,6 @@ function explain(source: DeadLetterSource, cause: DeadEndCause): Explanation {
   const keyField = spelled('dead_letter_routing_key', spelling);
   const exchange = quote(target.exchange ?? '');
   const key = quote(target.routingKey ?? '');
-  const toQueue = (name: string): string => `set ${exchangeField} to "" and ${keyField} to ${name}`;
   const ofExchange = (problem: string, fix: string): Explanation => ({
     field: exchangeField,
     problem: `${exchangeField} ${exchange} ${problem}`,
@@ -72,21 +84,24 @@ function explain(source: DeadLetterSource, cause: DeadEndCause): Explanation {
   });
   const ofKey = (problem: string, fix: string): Explanation => ({
     field: keyField,
-    problem: `${keyField} ${key} ${problem}`,
+    problem: `${keyNameOf(source)} ${key} ${problem}`,
     fix,
   });
   switch (cause) {
     case 'exchange_unset':
-      return ofKey(`has no effect without ${exchangeField}`, `for a queue, ${toQueue(key)}`);
+      return ofKey(
+        `has no effect without ${exchangeField}`,
+        `for a queue, ${queueFix(key, spelling)}`,
+      );
     case 'exchange_missing':
       return ofExchange(
         'names no exchange',
-        `declare the exchange and bind a queue to it, or for a queue of that name, ${toQueue(exchange)}`,
+        `declare the exchange and bind a queue to it, or for a queue of that name, ${queueFix(exchange, spelling)}`,
       );
     case 'exchange_is_queue':
-      return ofExchange('names a queue, not an exchange', toQueue(exchange));
+      return ofExchange('names a queue, not an exchange', queueFix(exchange, spelling));
     case 'exchange_is_stream':
-      return ofExchange('names a stream, not an exchange', toQueue(exchange));
+      return ofExchange('names a stream, not an exchange', queueFix(exchange, spelling));
     case 'key_unset':
       return {
         field: keyField,
@@ -107,16 +122,8 @@ function explain(source: DeadLetterSource, cause: DeadEndCause): Explanation {
             `routes the key ${key} to no queue or stream`,
             `bind a queue to it with that key, or correct ${keyField}`,
           );
-    case 'own_key_unbound': {
-      const name = quote(source.queue ?? '');
-      return {
-        field: keyField,
-        problem: `${keyField} is not set, and ${exchangeField} ${exchange} routes the key ${name} to no queue or stream`,
-        affected:
-          'dead messages that were published directly without a routing key, or whose own key matches no binding,',
-        fix: `set ${keyField} to a key that is bound, or bind a queue with the key ${name}`,
-      };
-    }
+    case 'own_key_unbound':
+      return explainOwnKey(source);
     case 'cycle': {
       const problem = `leads only back to the ${kind === 'queue' ? 'queue itself' : "group's own stream"}`;
       const explanation = isDefaultExchange(target.exchange ?? '')
@@ -125,4 +132,18 @@ function explain(source: DeadLetterSource, cause: DeadEndCause): Explanation {
       return { ...explanation, affected: 'messages that die other than by rejection' };
     }
   }
+}
+
+function explainOwnKey({ target, spelling, queue }: DeadLetterSource): Explanation {
+  const exchangeField = spelled('dead_letter_exchange', spelling);
+  const keyField = spelled('dead_letter_routing_key', spelling);
+  const exchange = quote(target.exchange ?? '');
+  const name = quote(queue ?? '');
+  return {
+    field: keyField,
+    problem: `${keyField} is not set, and ${exchangeField} ${exchange} routes the key ${name} to no queue or stream`,
+    affected:
+      'dead messages that were published directly without a routing key, or whose own key matches no binding,',
+    fix: `set ${keyField} to a key that is bound, or bind a queue with the key ${name}`,
+  };
 }

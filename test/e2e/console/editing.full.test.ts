@@ -68,7 +68,7 @@ test('create a queue, an exchange, a binding and a policy', async ({ page, url, 
   await rejected(page, 'Name', /is a stream/);
   await page.getByLabel('Name', { exact: true }).fill('jobs');
   await press(page.getByRole('dialog'), 'Create queue');
-  await act(page, 'Edit settings', { 'Delivery limit': '3' });
+  await act(page, 'Edit settings', { 'Max attempts': '4' });
   await accept(page, 'Edit settings');
   await done(page, 'Saved');
   await act(page, 'Publish', { Priority: '4' });
@@ -263,7 +263,7 @@ test('DL2: forms warn about dead letters that lead nowhere, and a drop is report
   expect(await page.getByText('healthy').count()).toBe(0);
   await audit(page, 'dropping-queue');
   await follow(page, 'Overview');
-  await textOf(region(page, 'Needs attention')).toMatch(/mail.*set dead_letter_exchange to ""/s);
+  await textOf(region(page, 'Needs attention')).toMatch(/mail.*set dead_letter_queue to its name/s);
   await audit(page, 'dropping-overview');
 });
 

@@ -34,3 +34,30 @@ test('IN28: a warning that only the service can give is in the confirmation', as
 
   await textOf(page.locator('.toast')).toContain('far below one segment');
 });
+
+test('Q18 Q19: a queue and a group show the settings as they were written', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const retries = { maxAttempts: 8, backoff: { base: '1min', cap: '1h' } };
+  await varve.queue('failed').declare();
+  await varve.queue('jobs').declare({ ...retries, deadLetterQueue: 'failed' });
+  await varve.stream('orders').declare();
+  await varve
+    .stream('orders')
+    .group('billing')
+    .declare({ ...retries, deadLetterQueue: 'failed' });
+  await varve.queue('other').declare();
+  const main = page.getByRole('main');
+
+  for (const view of ['queues/jobs', 'streams/orders/groups/billing']) {
+    await page.goto(`${url}/#/${view}`);
+    await textOf(main).toContain('gets 8 attempts over about 2 hours');
+    await textOf(main).toMatch(/max_attempts\s+8.*dead_letter_queue\s+failed/s);
+    await textOf(main).not.toMatch(/delivery_limit|dead_letter_exchange/);
+
+    await act(page, 'Edit settings', { 'Max attempts': '9', 'Dead letter queue': 'other' });
+    await textOf(main).toMatch(/max_attempts\s+9.*dead_letter_queue\s+other/s);
+  }
+});

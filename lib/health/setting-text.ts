@@ -1,0 +1,83 @@
+/** The settings of a queue or group as commands and the console show them (SPEC Q18, Q19). */
+import {
+  BACK_OFF_DEFAULT,
+  type BackOff,
+  MAX_ATTEMPTS_DEFAULT,
+  retryWindowMs,
+} from '../core/groups/group.ts';
+import { parseDuration } from '../core/log/duration.ts';
+import type { Fields } from '../core/log/field-table.ts';
+import { guideSettings, inGuideNames } from '../core/queues/guide-names.ts';
+import { asFields } from '../wire/fields.ts';
+import { plural } from './units.ts';
+
+type EffectiveSettings = Readonly<
+  Record<string, { readonly value: unknown; readonly source: string }>
+>;
+
+const UNITS = [
+  ['day', 86_400_000],
+  ['hour', 3_600_000],
+  ['minute', 60_000],
+] as const;
+
+export function shownSettings(settings: object): Fields {
+  return inGuideNames(asFields(settings));
+}
+
+export function effectiveValues(settings: EffectiveSettings): Fields {
+  return Object.fromEntries(Object.entries(settings).map(([name, { value }]) => [name, value]));
+}
+
+export function shownEffectiveSettings(settings: EffectiveSettings): EffectiveSettings {
+  return Object.fromEntries(
+    guideSettings(effectiveValues(settings)).map(({ name, value, stored }) => [
+      name,
+      { value, source: settings[stored]?.source ?? 'default' },
+    ]),
+  );
+}
+
+/** Takes declared settings too. */
+export function groupRetriesText(settings: Fields): string {
+  const attempts = Number(settings['max_attempts'] ?? MAX_ATTEMPTS_DEFAULT);
+  return attemptsText(attempts, backOffOf(settings['backoff']));
+}
+
+/** Undefined if the attempts have no limit. Without a backoff, a push target or a policy may still add waits. */
+export function queueRetriesText(settings: Fields, mayWait: boolean): string | undefined {
+  const attempts = inGuideNames(settings)['max_attempts'];
+  if (typeof attempts !== 'number') return undefined;
+  const backOff = settings['backoff'] ? backOffOf(settings['backoff']) : undefined;
+  if (backOff && backOff.baseMs > 0) return attemptsText(attempts, backOff);
+  return mayWait ? plural(attempts, 'attempt') : attemptsText(attempts, undefined);
+}
+
+/** Such as `8 attempts over about 2 hours`. */
+function attemptsText(maxAttempts: number, backOff: BackOff | undefined): string {
+  const attempts = plural(maxAttempts, 'attempt');
+  if (maxAttempts === 1) return attempts;
+  const windowMs = backOff ? retryWindowMs({ backOff, maxAttempts }) : 0;
+  if (windowMs === 0) return `${attempts} with no wait between them`;
+  // Jitter shortens a wait by half of its share on average.
+  const meanMs = windowMs * (1 - (backOff?.jitter ?? 0) / 2);
+  if (meanMs < 1_000) return `${attempts} within a second`;
+  const [unit, unitMs] = UNITS.find(([, ms]) => meanMs >= 1.9 * ms) ?? ['second', 1_000];
+  return `${attempts} over about ${plural(Math.round(meanMs / unitMs), unit)}`;
+}
+
+function backOffOf(setting: unknown): BackOff {
+  const { base, factor, cap, jitter } = asFields(setting);
+  return {
+    baseMs: millisecondsOf(base) ?? BACK_OFF_DEFAULT.baseMs,
+    factor: Number(factor ?? BACK_OFF_DEFAULT.factor),
+    capMs: millisecondsOf(cap) ?? BACK_OFF_DEFAULT.capMs,
+    jitter: Number(jitter ?? 0),
+  };
+}
+
+function millisecondsOf(duration: unknown): number | undefined {
+  if (typeof duration !== 'string' && typeof duration !== 'number') return undefined;
+  const parsed = parseDuration(duration);
+  return parsed.kind === 'ok' ? parsed.ms : undefined;
+}
