@@ -28,11 +28,13 @@ export interface DiskState {
   readonly refuses_publishes: boolean;
   /** Present for a data folder. */
   readonly free_bytes?: number;
-  /** The space to free or add, so that the waiting dead letters and publishes fit. */
+  /** The size of the refused publish, if small ones still fit. */
+  readonly refused_bytes?: number;
+  /** A generous estimate of the space to free or add, so that the waiting dead letters and publishes fit. */
   readonly needed_bytes: number;
   /** The dead letters that wait for space. */
   readonly dead_letters: number;
-  /** False if not all of them were measured, so that both figures are too low. */
+  /** False if not all of them were measured, so that both figures may be too low. */
   readonly complete: boolean;
 }
 

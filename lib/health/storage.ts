@@ -1,11 +1,9 @@
-/** Explains storage that is held far above its limit, and a full disk, with the ways out (SPEC T44, FD31). */
-import type { Client, DiskState, QueueInfo, RetentionExcess } from '../client/connect.ts';
+/** Explains the storage that unfinished messages keep, with the ways out (SPEC T44). */
+import type { Client, QueueInfo, RetentionExcess, UnfinishedMessage } from '../client/connect.ts';
 import type { CommandWords } from './command-line.ts';
 import type { Finding, Remedy } from './diagnosis.ts';
 import { optional } from './loading.ts';
 import { bytes, count, duration, plural } from './units.ts';
-
-type HoldingMessage = RetentionExcess['messages'][number];
 
 export interface HeldResource {
   /** Of a stream or a queue. */
@@ -39,23 +37,24 @@ export function diagnoseExcess(
   const { setting, limit, actual, messages } = excess;
   const show = UNITS[setting];
   const factor = limit > 0 ? `${count(actual / limit)} times` : 'although it has';
-  const causes = messages.map(({ group, offset, why }) =>
-    group === undefined ? `message ${offset} ${why}` : `in ${group}, message ${offset} ${why}`,
-  );
   const remedies = [
     ...messages.map((message) => finishingRemedy(resource, message)),
     { text: `If this size is acceptable, raise ${setting}, which frees no space` },
     ...removingRemedies(resource, messages[0]),
   ];
   const size = `keeps ${show(actual)}, ${factor} its ${setting} of ${show(limit)}`;
-  const advice = [size, ...causes].join('; ');
+  const advice = [size, ...messages.map(waitClause)].join('; ');
   return [{ tone: 'warn', text: `kept above ${setting}`, advice, remedies, isNotice: true }];
+}
+
+export function waitClause({ group, offset, why }: UnfinishedMessage): string {
+  return group === undefined ? `message ${offset} ${why}` : `in ${group}, message ${offset} ${why}`;
 }
 
 function commandFor(
   verb: string,
   { name }: HeldResource,
-  { group, offset }: HoldingMessage,
+  { group, offset }: UnfinishedMessage,
 ): CommandWords {
   const flags = ['--offsets', `${offset}`];
   return group === undefined
@@ -63,7 +62,7 @@ function commandFor(
     : { action: `groups ${verb}`, names: [name, group], flags };
 }
 
-function finishingRemedy(resource: HeldResource, message: HoldingMessage): Remedy {
+export function finishingRemedy(resource: HeldResource, message: UnfinishedMessage): Remedy {
   const { group, offset, refused_by: refusedBy } = message;
   const owner = group ?? resource.name;
   const subject = `message ${offset} in ${owner}`;
@@ -93,7 +92,7 @@ function finishingRemedy(resource: HeldResource, message: HoldingMessage): Remed
   }
 }
 
-function removingRemedies(resource: HeldResource, oldest: HoldingMessage | undefined): Remedy[] {
+function removingRemedies(resource: HeldResource, oldest: UnfinishedMessage | undefined): Remedy[] {
   if (oldest === undefined) return [];
   const { name, superStream } = resource;
   const { group, offset, waits_for: waitsFor } = oldest;
@@ -104,7 +103,7 @@ function removingRemedies(resource: HeldResource, oldest: HoldingMessage | undef
     return [{ text: `Give up message ${offset}`, command, removesMessages: true }];
   }
   const trim: Remedy = {
-    text: `Give up message ${offset}, for every group and reader`,
+    text: `Give up message ${offset} and the finished ones before it, for every group and reader`,
     command: { action: 'streams trim', names: [name], flags: ['--before', `${offset + 1}`] },
     removesMessages: true,
   };
@@ -121,32 +120,7 @@ function removingRemedies(resource: HeldResource, oldest: HoldingMessage | undef
     text: `Delete ${group} if it is no longer needed`,
     removesMessages: true,
   };
-  // Behind a message that waits for a worker is a whole backlog.
-  return [waitsFor === 'worker' ? deletion : trim, hardLimit];
-}
-
-/** An earlier service, which has no such route, counts as having space. */
-export async function loadFullDisk(client: Client): Promise<DiskState | undefined> {
-  const disk = await optional(client.service.disk());
-  return disk && disk.needed_bytes > 0 ? disk : undefined;
-}
-
-export function diagnoseDisk(disk: DiskState): Finding {
-  const { refuses_publishes: refusesPublishes, dead_letters: deadLetters, complete } = disk;
-  const waiting = `${complete ? '' : 'over '}${plural(deadLetters, 'dead letter')}`;
-  const effects = [
-    ...(refusesPublishes ? ['publishes are refused'] : []),
-    ...(deadLetters > 0 ? [`${waiting} cannot be stored yet`] : []),
-  ];
-  const advice = `The disk is full, with ${bytes(disk.free_bytes)} left: ${effects.join(', and ')}; nothing is lost`;
-  const neededMib = Math.ceil(disk.needed_bytes / 2 ** 20);
-  const space = `${complete ? 'at least' : 'more than'} ${neededMib} MiB`;
-  const remedies: Remedy[] = [
-    { text: `Free or add ${space} on the disk of the data folder` },
-    {
-      text: 'Let workers finish their backlog; a queue, or a stream with a limit, then frees space within a minute',
-    },
-    { text: 'Trim, purge or delete what you no longer need', removesMessages: true },
-  ];
-  return { tone: refusesPublishes ? 'bad' : 'warn', text: 'disk is full', advice, remedies };
+  // Any other message may be the first of a whole backlog.
+  const hasFailed = ['retry', 'redrive', 'dead_letter'].includes(waitsFor);
+  return [hasFailed ? trim : deletion, hardLimit];
 }

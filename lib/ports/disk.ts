@@ -4,7 +4,9 @@ export interface DiskSpace {
   readonly freeBytes: number;
   /** Publishes leave this much free. */
   readonly reservedBytes: number;
-  /** How much more a publish needs, judged by the size of the latest that was refused. 0 if it fits. */
+  /** The size of the latest commit of publishes that was refused, or 0. */
+  readonly refusedBytes: number;
+  /** How much more such a commit needs. 0 if it fits. */
   readonly missingForPublish: number;
   /** The same for dead letters, which may use half of the reserve. */
   readonly missingForDeadLetters: number;

@@ -15,7 +15,7 @@ async function start() {
 test('DL2: each command prints the warning once, in its own terms', async () => {
   const { varve } = await start();
   await varve('streams create log');
-  const flags = 'set --dead-letter-exchange to "" and --dead-letter-routing-key to "failed"';
+  const flags = 'set --dead-letter-queue to "failed" instead';
   const file = JSON.stringify({ queues: [{ name: 'q', dead_letter_exchange: 'failed' }] });
 
   for (const [command, fix] of [
@@ -24,8 +24,8 @@ test('DL2: each command prints the warning once, in its own terms', async () => 
     ['groups create log g --dead-letter-exchange failed', flags],
     ['groups update log g --dead-letter-exchange failed', flags],
     ['policies set p ^x dead-letter-exchange=failed', 'set dead-letter-exchange to ""'],
-    ['apply -f - --dry-run', 'set dead_letter_exchange to ""'],
-    ['apply -f -', 'set dead_letter_exchange to ""'],
+    ['apply -f - --dry-run', 'set dead_letter_queue to "failed"'],
+    ['apply -f -', 'set dead_letter_queue to "failed"'],
   ]) {
     const { code, err } = await varve(command, [Buffer.from(file)]);
     expect([code, err.trim().split('\n')], command).toEqual([0, [expect.stringContaining(fix)]]);
@@ -45,7 +45,7 @@ test('DL2: status reports a queue that dropped a job, but not one that limits it
   expect(code).toBe(0);
   expect(out).toMatch(/^mail +queue +waiting .* dropped dead messages$/m);
   expect(out).toMatch(/^latest +queue +healthy/m);
-  expect(out).toMatch(/^mail dropped .*led to no queue.*set --dead-letter-exchange to ""/m);
+  expect(out).toMatch(/^mail dropped .*led to no queue.*set --dead-letter-queue to its name/m);
   expect(JSON.parse((await varve('status --json')).out).work[0]).toMatchObject({
     problems: ['dropped dead messages'],
     advice: [expect.stringContaining('led to no queue')],

@@ -59,7 +59,7 @@ test('T44: names the setting, the excess, the group, the message and the ways ou
       varve groups retry events billing --offsets 0 --url ${url}
   - If this size is acceptable, raise max_length, which frees no space.
   By removing messages:
-  - Give up message 0, for every group and reader:
+  - Give up message 0 and the finished ones before it, for every group and reader:
       varve streams trim events --before 1 --url ${url}
   - Let retention remove unfinished messages, now and from now on:
       varve streams update events --set 'allow_drop_past_committed=true' --url ${url}`,
@@ -158,12 +158,64 @@ test('FD30 FD31: a full disk fails the check of a caller with only a read scope'
 
   expect(await runCli('status --check', { env })).toEqual({
     code: 1,
-    out: expect.stringMatching(/The disk is full, with 1 MiB left.*add at least 10 MiB/s),
+    out: expect.stringMatching(/The disk is full, with 1 MiB left.*add about 10 MiB/s),
     err: 'varve: the disk is full, so publishes are refused\n',
   });
   const { code, out } = await runCli('status --json', { env });
   expect([code, JSON.parse(out).disk.refuses_publishes]).toEqual([0, true]);
   expect((await fetch(`${env.VARVE_URL}/v1/disk`)).status).toBe(401);
+});
+
+test('FD33: a full disk names what keeps the largest resources, below any excess', async ({
+  rig: { api, varve, status },
+}) => {
+  const stream = varve.stream('events');
+  await stream.declare({ maxLength: 2 });
+  await stream.group('billing').declare();
+  await postponeFirst(stream, stream.group('billing'));
+  await varve.queue('jobs').declare();
+  await postponeFirst(varve.queue('jobs'), varve.queue('jobs'));
+  fillDisk(api);
+
+  const before = (await status('--check')).out;
+
+  expect(before).toMatch(
+    /events stores 10 B; .*64 MiB each .*; in billing, message 0 awaits a retry/,
+  );
+  expect(before).toMatch(
+    /jobs stores 10 B; .*; message 0 awaits a retry.*varve queues retry jobs/s,
+  );
+  expect(before).not.toContain('streams trim');
+  await runPrinted(/varve groups retry .*/.exec(before)[0]);
+  await (await stream.group('billing').receive({ member: 'm' })).ack();
+  await runPrinted(/varve streams trim .*/.exec((await status('--check')).out)[0]);
+  expect(await stream.describe()).toMatchObject({ bytes: 0 });
+  expect(await stream.group('billing').info()).toMatchObject({ dropped: 0 });
+});
+
+test('T45: no trim is offered past a group that moves on during the request', async ({
+  rig: { api, varve, rowOf },
+}) => {
+  const stream = varve.stream('events');
+  await stream.declare({ maxLength: 1, segmentMaxBytes: 1 });
+  const [audit, billing] = ['audit', 'billing'].map((name) => stream.group(name));
+  for (const group of [audit, billing]) await group.declare();
+  for (const count of [4, 1]) await stream.publish(Array(count).fill({ text: 'a' }));
+  await (await billing.receive({ max: 3 })).ack();
+  const claim = await billing.receive({ max: 1 });
+  await claim.nack(claim.messages, { delay: '1D' });
+  const { groups } = api.components;
+  const { holders } = groups;
+  vi.spyOn(groups, 'holders').mockImplementationOnce(async (id) => {
+    const found = await holders(id);
+    await (await audit.receive({ max: 1 })).ack();
+    return found;
+  });
+
+  const { retention_excess: excess, remedies } = await rowOf('events');
+
+  expect(excess.messages.map(({ group }) => group)).toEqual(['audit', 'billing']);
+  expect(JSON.stringify(remedies)).not.toContain('streams trim');
 });
 
 test('FD30: a service without the route passes', async ({ rig: { api, status } }) => {

@@ -24,7 +24,7 @@ test('DL2: names the entry and the form that works, also beside tokens', () => {
   };
 
   expect(notes(sections)).toEqual([
-    expect.stringMatching(/^definitions: queues\[0\] \("mail"\): .*routing_key to "failed"/),
+    expect.stringMatching(/^definitions: queues\[0\] \("mail"\): .*dead_letter_queue to "failed"/),
     expect.stringMatching(/^definitions: groups\[0\] \("g"\): .*"absent" names no exchange/),
   ]);
   expect(notes(bound('other'))).toEqual([expect.stringContaining('routes the key "mail" to no')]);

@@ -3,6 +3,7 @@ import type { GroupName } from '../../core/groups/group.ts';
 import { useInPartitionUntilMs } from '../../core/groups/retention-hold.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import { partitionId, partitionRef } from '../../core/super-streams/super-stream.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import { textOf } from '../shared/attribute.ts';
 import { allEnded } from '../shared/slots.ts';
@@ -66,16 +67,27 @@ async function readPage(table: Table, ids: readonly StreamId[], group: GroupName
   return Math.max(0, ...uses);
 }
 
+/** For reports, which ask for one partition after another. Long enough for a survey of all. */
+const REPORTED_USE_MS = 10_000;
+
+/** Returns the reads that reports share now. The wall clock also ages them in a frozen function. */
+export function reportedUse(table: Table, clock: Pick<Clock, 'nowMs'>): () => SharedUse {
+  let round: { readonly use: SharedUse; readonly sinceMs: number } | undefined;
+  return () => {
+    const nowMs = clock.nowMs();
+    if (round === undefined || Math.abs(nowMs - round.sinceMs) >= REPORTED_USE_MS)
+      round = { use: new SharedUse(table), sinceMs: nowMs };
+    return round.use;
+  };
+}
+
 /** Lets the partitions of a super stream share one read. A response may be outdated, so it alone must remove nothing. */
 export class SharedUse {
   readonly #table: Table;
-  readonly #keepsResponses: boolean;
   readonly #reads = new Map<string, Promise<number>>();
 
-  /** Without `keepsResponses`, only a read that is in flight is shared. */
-  constructor(table: Table, { keepsResponses = false } = {}) {
+  constructor(table: Table) {
     this.#table = table;
-    this.#keepsResponses = keepsResponses;
   }
 
   read(query: UseQuery): Promise<number> {
@@ -83,8 +95,9 @@ export class SharedUse {
     const key = `${superStream.superStreamId} ${partitions} ${group}`;
     const read =
       this.#reads.get(key) ??
-      readUse(this.#table, query).finally(() => {
-        if (!this.#keepsResponses) this.#reads.delete(key);
+      readUse(this.#table, query).catch((error: unknown) => {
+        this.#reads.delete(key);
+        throw error;
       });
     this.#reads.set(key, read);
     return read;

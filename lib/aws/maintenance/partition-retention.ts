@@ -51,7 +51,7 @@ export class PartitionRetention {
     const context = this.#context;
     const trims = new Map<SuperStreamId, Promise<void>>();
     return {
-      use: new SharedUse(context.table, { keepsResponses: true }),
+      use: new SharedUse(context.table),
       takeOverTrim: async (stream) => {
         const superStream = await superStreamOf(context, stream);
         if (superStream === undefined) return false;
@@ -66,7 +66,7 @@ export class PartitionRetention {
   /** Plans every partition, then reads the passed groups again, and then trims. A conflict waits for the next check. */
   async #trimTogether(superStream: SuperStreamEntry): Promise<void> {
     const context = this.#context;
-    const use = new SharedUse(context.table, { keepsResponses: true });
+    const use = new SharedUse(context.table);
     const plans = await planTrims({ ...context, partitionSharing: { use } }, superStream);
     const resumed = new Set<GroupName>();
     const passed = new Set(plans.flatMap((plan) => plan.passed));

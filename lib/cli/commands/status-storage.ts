@@ -1,10 +1,9 @@
-/** The parts of `varve status` on held storage and a full disk (SPEC T44, FD31). */
-import type { DiskState, RetentionExcess } from '../../client/connect.ts';
+/** The parts of `varve status` on held storage and a full disk (SPEC T44, FD31, FD33). */
+import type { DiskState, QueueInfo, RetentionExcess, StreamInfo } from '../../client/connect.ts';
 import { printable } from '../../core/quote.ts';
 import { commandLine } from '../../health/command-line.ts';
 import type { Finding } from '../../health/diagnosis.ts';
-import { diagnoseDisk } from '../../health/storage.ts';
-import { bytes } from '../../health/units.ts';
+import { diagnoseDisk, diagnoseLargest } from '../../health/full-disk.ts';
 import { serviceFlags } from '../shared/advice.ts';
 import type { Context } from '../shared/context.ts';
 
@@ -13,13 +12,6 @@ export interface RemedyJson {
   readonly command?: string;
   readonly removes_messages: boolean;
 }
-
-interface StoredSize {
-  readonly name: string;
-  readonly bytes: number;
-}
-
-const LARGEST_MAX = 3;
 
 /** The fields that an excess adds to a row of `work`. */
 export function excessFields(
@@ -56,22 +48,14 @@ export function remedyLines(remedies: readonly RemedyJson[] = []): string {
   return lines.map((line) => `${printable(line)}\n`).join('');
 }
 
-export function diskLines(
+export async function diskLines(
   context: Context,
   disk: DiskState | undefined,
-  sizes: readonly StoredSize[],
-): string {
+  resources: readonly (StreamInfo | QueueInfo)[],
+): Promise<string> {
   if (disk === undefined) return '';
-  const finding = diagnoseDisk(disk);
-  const remedies = remedyLines(remediesOf(context, [finding]));
-  return `\n${finding.advice}\n${largestLine(sizes)}${remedies}`;
-}
-
-function largestLine(sizes: readonly StoredSize[]): string {
-  const largest = sizes
-    .filter((size) => size.bytes > 0)
-    .sort((one, other) => other.bytes - one.bytes)
-    .slice(0, LARGEST_MAX)
-    .map((size) => `${size.name} (${bytes(size.bytes)})`);
-  return largest.length > 0 ? `${printable(`  The largest: ${largest.join(', ')}`)}\n` : '';
+  const findings = [diagnoseDisk(disk), ...(await diagnoseLargest(context.client, resources))];
+  return findings
+    .map((one) => `\n${printable(one.advice ?? '')}\n${remedyLines(remediesOf(context, [one]))}`)
+    .join('');
 }

@@ -3,7 +3,7 @@
 import type { VNode } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
 import { diagnoseClients, severity, stateOf } from '../../health/diagnosis.ts';
-import { diagnoseDisk, loadFullDisk } from '../../health/storage.ts';
+import { diagnoseDisk, loadFullDisk } from '../../health/full-disk.ts';
 import { Create } from '../editing/resources.tsx';
 import { Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
@@ -97,7 +97,13 @@ export function Overview({ only }: { only?: Kind }): VNode {
 
 function FullDisk(): VNode | null {
   const { data: disk } = usePoll(() => loadFullDisk(client), [], SURVEY_EVERY);
-  return disk ? <Advice findings={[diagnoseDisk(disk)]} /> : null;
+  if (!disk) return null;
+  const { remedies = [], ...finding } = diagnoseDisk(disk);
+  const status = {
+    text: 'See what keeps the largest streams and queues',
+    command: { action: 'status', names: [] },
+  };
+  return <Advice findings={[{ ...finding, remedies: [...remedies, status] }]} />;
 }
 
 function DroppedPublishes(): VNode | null {

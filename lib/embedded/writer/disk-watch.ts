@@ -76,6 +76,7 @@ export class DiskWatch implements StoreWriter, Disk {
     return {
       freeBytes: space.free,
       reservedBytes: space.reserved,
+      refusedBytes: publish.bytes,
       missingForPublish: missingBytes(reading, space, publish),
       missingForDeadLetters: missingBytes(reading, space, deadLetters),
     };
@@ -94,9 +95,8 @@ export class DiskWatch implements StoreWriter, Disk {
   }
 
   #noteRefused(appends: readonly Append[]): void {
-    // The publishes of one commit need not be retried together.
-    const bytes = Math.max(...appends.map(({ batch }) => batch.records.length));
-    if (spaceNeedOf(appends).isDeadLetter) this.#refusedDeadLetterBytes = bytes;
+    const { bytes, isDeadLetter } = spaceNeedOf(appends);
+    if (isDeadLetter) this.#refusedDeadLetterBytes = bytes;
     else this.#refusedPublish = { bytes, atMs: this.#dependencies.clock.elapsedMs() };
   }
 }

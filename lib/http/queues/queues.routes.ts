@@ -68,7 +68,7 @@ import {
 } from '../publish/publish.schemas.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
 import type { Json } from '../schemas/lazy.ts';
-import { retentionExcess, serializeExcess } from '../segments/segment.schemas.ts';
+import { retentionState, serializeRetentionState } from '../segments/segment.schemas.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import {
   accepted,
@@ -201,14 +201,11 @@ export const queueRoutes: readonly Route[] = [
     tag,
     summary: 'Check what keeps a queue’s storage',
     description:
-      'Names the oldest unsettled message if it keeps more than twice `max_length_bytes`, in more than two segments. Does not count as use for `expires`.',
-    response: cacheableJson('The excess, if there is one.', () =>
-      z.object({ excess: retentionExcess().optional() }),
-    ),
+      'Names the oldest unsettled message, with an `excess` if it keeps more than twice `max_length_bytes`, in more than two segments. Does not count as use for `expires`.',
+    response: cacheableJson('That message, if there is one.', retentionState),
     errors,
     async handle({ components, params }) {
-      const { excess, holds } = await describeQueueRetention(components, params.queue);
-      return excess ? { excess: serializeExcess(excess, holds) } : {};
+      return serializeRetentionState(await describeQueueRetention(components, params.queue));
     },
   }),
   defineRoute({

@@ -4,6 +4,7 @@ import * as z from 'zod';
 import type { Excess } from '../../core/log/retention.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { SegmentEntry } from '../../ports/log-store.ts';
+import type { RetentionDescription } from '../../services/segments/describe-retention.ts';
 import { type HoldingMessage, WAITS, waitText } from '../../services/segments/explain-holds.ts';
 import type { RetentionExplanation } from '../../services/segments/explain-retention.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
@@ -48,20 +49,22 @@ export const holder = lazy(() =>
 );
 
 const holdingMessage = lazy(() =>
-  z.object({
-    group: z.string().optional().describe('Absent for a queue.'),
-    offset: offsetValue('The first unfinished message.'),
-    waits_for: z.enum(WAITS).describe('`repair` means that the record of the group is damaged.'),
-    until: timeValue('The end of the lease, or the time of the retry').optional(),
-    why: z.string().describe('What the message waits for, in words.'),
-    refused_by: z
-      .array(z.string())
-      .optional()
-      .describe('The destinations that refuse the dead letters.'),
-  }),
+  z
+    .object({
+      group: z.string().optional().describe('Absent for a queue.'),
+      offset: offsetValue('The first unfinished message.'),
+      waits_for: z.enum(WAITS).describe('`repair` means that the record of the group is damaged.'),
+      until: timeValue('The end of the lease, or the time of the retry').optional(),
+      why: z.string().describe('What the message waits for, in words.'),
+      refused_by: z
+        .array(z.string())
+        .optional()
+        .describe('The destinations that refuse the dead letters.'),
+    })
+    .meta({ id: 'UnfinishedMessage', description: 'A message that keeps storage.' }),
 );
 
-export const retentionExcess = lazy(() =>
+const retentionExcess = lazy(() =>
   z
     .object({
       setting: z
@@ -80,6 +83,19 @@ export const retentionExcess = lazy(() =>
       id: 'RetentionExcess',
       description: 'Present while unfinished messages keep over twice what a limit allows.',
     }),
+);
+
+export const retentionState = lazy(() =>
+  z
+    .object({
+      unfinished: z
+        .array(holdingMessage())
+        .describe(
+          'The first unfinished message of a queue, or of up to five groups, lowest offset first.',
+        ),
+      excess: retentionExcess().optional(),
+    })
+    .meta({ id: 'RetentionState', description: 'What keeps the storage of a stream or queue.' }),
 );
 
 export const retention = lazy(() =>
@@ -123,19 +139,32 @@ export function serializeRetention(
   };
 }
 
-export function serializeExcess(
+function serializeExcess(
   { ageMs, ...measure }: Excess,
   holds: readonly HoldingMessage[],
 ): Json<typeof retentionExcess> {
-  const messages = holds.map((hold) => ({
+  return { ...measure, age_ms: ageMs, messages: holds.map(serializeHoldingMessage) };
+}
+
+function serializeHoldingMessage(hold: HoldingMessage): Json<typeof holdingMessage> {
+  return {
     ...(hold.group !== QUEUE_GROUP && { group: hold.group }),
     offset: hold.committed,
     waits_for: hold.waitsFor,
     ...(hold.untilMs !== undefined && { until: hold.untilMs }),
     why: waitText(hold),
     ...(hold.refusedBy && { refused_by: [...hold.refusedBy] }),
-  }));
-  return { ...measure, age_ms: ageMs, messages };
+  };
+}
+
+export function serializeRetentionState({
+  excess,
+  unfinished,
+}: RetentionDescription): Json<typeof retentionState> {
+  return {
+    unfinished: unfinished.map(serializeHoldingMessage),
+    ...(excess && { excess: serializeExcess(excess, unfinished) }),
+  };
 }
 
 export function serializeHolders({ heldBy }: RetentionExplanation) {

@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { LIST_LIMIT_DEFAULT } from '../../core/log/limits.ts';
 import { lookAtDelayed } from '../../services/delayed/select-delayed.ts';
 import { mayHaveKeys } from '../../services/publish/check-idempotency.ts';
+import { describeRetention } from '../../services/segments/describe-retention.ts';
 import { listSegments } from '../../services/segments/list-segments.ts';
 import { purgeStream, trimStream } from '../../services/segments/trim-stream.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
@@ -14,7 +15,12 @@ import { limitField } from '../shared/lists.ts';
 import type { Route } from '../shared/route.ts';
 import { defineRoute, json } from '../shared/route.ts';
 import { warningList } from '../shared/warnings.ts';
-import { segment, serializeSegment } from './segment.schemas.ts';
+import {
+  retentionState,
+  segment,
+  serializeRetentionState,
+  serializeSegment,
+} from './segment.schemas.ts';
 
 const PATH = '/v1/streams/:stream';
 
@@ -55,6 +61,21 @@ export const retentionRoutes: readonly Route[] = [
         next: page.next ?? null,
         stream_id: page.streamId,
       };
+    },
+  }),
+  defineRoute({
+    id: 'getStreamRetention',
+    method: 'GET',
+    path: `${PATH}/retention`,
+    permission: 'read',
+    tag: 'Retention',
+    summary: 'Check what keeps a stream’s storage',
+    description:
+      'Names the first unfinished message of the groups that are furthest behind, even if no limit is reached.',
+    response: json('Those messages, if there are any.', retentionState),
+    errors: STREAM_ERRORS,
+    async handle({ components, params }) {
+      return serializeRetentionState(await describeRetention(components, params.stream));
     },
   }),
   defineRoute({

@@ -61,14 +61,21 @@ const disk = lazy(() =>
       .boolean()
       .describe('True while the latest publish that was refused for lack of space would still be.'),
     free_bytes: z.int().min(0).optional().describe('Present for a data folder.'),
+    refused_bytes: z
+      .int()
+      .min(0)
+      .optional()
+      .describe('The size of that publish, if small ones still fit.'),
     needed_bytes: z
       .int()
       .min(0)
-      .describe('The space to free or add, so that waiting dead letters and publishes fit.'),
+      .describe(
+        'A generous estimate of the space to free or add, so that waiting dead letters and publishes fit.',
+      ),
     dead_letters: z.int().min(0).describe('The dead letters that wait for space.'),
     complete: z
       .boolean()
-      .describe('False if they could not all be measured in 2 s, so both figures are too low.'),
+      .describe('False if they could not all be measured in 2 s, so both figures may be too low.'),
   }),
 );
 
@@ -192,12 +199,12 @@ export const systemRoutes: readonly Route[] = [
     description:
       'Says whether the server refuses publishes for lack of space, and how much it needs. A store without a disk never does.',
     response: json('The state of the disk.', disk),
-    errors: STORE_ERRORS,
     async handle({ components, request: { turns } }) {
       const state = await describeDisk(components, turns.pages.take);
       return {
         refuses_publishes: state.refusesPublishes,
         ...(state.freeBytes !== undefined && { free_bytes: state.freeBytes }),
+        ...(state.refusedBytes !== undefined && { refused_bytes: state.refusedBytes }),
         needed_bytes: state.neededBytes,
         dead_letters: state.deadLetters,
         complete: state.isComplete,

@@ -4,7 +4,7 @@ import { runsOfRows } from '../../core/groups/delivery-row.ts';
 import { FOLLOW_UP_MS } from '../../core/groups/next-check.ts';
 import { countOf, type OffsetRuns } from '../../core/groups/offset-runs.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
-import { ignoreCorrupt } from '../../ports/store-error.ts';
+import { ignoreCorrupt, StoreError } from '../../ports/store-error.ts';
 import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import { hasDeadLetters } from '../dead-letters/forward-dead.ts';
@@ -16,11 +16,13 @@ export interface DiskDescription {
   readonly refusesPublishes: boolean;
   /** Absent if the store has no disk. */
   readonly freeBytes?: number;
+  /** Set if smaller publishes still fit. */
+  readonly refusedBytes?: number | undefined;
   /** The space to free or add, so that the waiting dead letters and then publishes fit. */
   readonly neededBytes: number;
   /** The dead letters that wait for space. */
   readonly deadLetters: number;
-  /** False if the time ran out before all of them were measured. */
+  /** False if not all of them could be measured in time. */
   readonly isComplete: boolean;
 }
 
@@ -37,6 +39,8 @@ interface Limits {
 }
 
 const MEASURE_MS_MAX = 2_000;
+/** With this much beside the reserve, only the size of a publish is in its way. */
+const SMALL_PUBLISH_ROOM_BYTES = 256 * 1_024;
 const SOURCES_MAX = 10_000;
 /** A dead letter has its history and its error in headers. */
 const DEATH_HEADERS_BYTES = 1_024;
@@ -54,7 +58,11 @@ export async function describeDisk(
     return { refusesPublishes: false, neededBytes: 0, deadLetters: 0, isComplete: true };
 
   const limits = { endMs: clock.elapsedMs() + MEASURE_MS_MAX, takeTurn };
-  if (space.missingForDeadLetters > 0) await measureWaiting(components, waiting, limits);
+  if (space.missingForDeadLetters > 0)
+    await measureWaiting(components, waiting, limits).catch((error: unknown) => {
+      if (!(error instanceof StoreError)) throw error;
+      waiting.isComplete = false;
+    });
   const refusesPublishes = space.missingForPublish > 0;
   const missing = Math.max(
     space.missingForPublish,
@@ -65,6 +73,10 @@ export async function describeDisk(
   return {
     refusesPublishes,
     freeBytes: space.freeBytes,
+    refusedBytes:
+      refusesPublishes && space.freeBytes > space.reservedBytes + SMALL_PUBLISH_ROOM_BYTES
+        ? space.refusedBytes
+        : undefined,
     neededBytes: Math.ceil(needed),
     deadLetters: waiting.count,
     isComplete: waiting.isComplete,

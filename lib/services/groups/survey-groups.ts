@@ -136,7 +136,7 @@ async function surveyQueues(
     if (snapshot === undefined) return;
     queues.push({ ...(await countQueue(components, snapshot)), name });
     const found = excesses && (await queueExcessOf(components, snapshot));
-    if (found) excesses.push({ ...found.excess, kind: 'queue', name });
+    if (found) excesses.push({ ...found, kind: 'queue', name });
   });
   return entries.length <= capacity;
 }

@@ -1,13 +1,14 @@
-/** The storage that a queue's oldest unsettled message keeps (SPEC Q10, Q16). */
+/** The storage that a queue's oldest unsettled message keeps (SPEC Q10, Q16, T45). */
 import { refusingDestinations } from '../../core/dead-letters/outbox.ts';
 import { withoutLines } from '../../core/fairness/group-lines.ts';
 import { rowOffset } from '../../core/groups/delivery-row.ts';
 import { retentionFloorOf } from '../../core/groups/group-state.ts';
 import { allViews } from '../../core/groups/group-view.ts';
 import { type Offset, offset, type StreamName } from '../../core/log/ids.ts';
-import { EXCESS_FACTOR, type Excess, type RetentionHolder } from '../../core/log/retention.ts';
+import { EXCESS_FACTOR, type Excess } from '../../core/log/retention.ts';
 import type { Components } from '../components.ts';
-import { explainHolds, type HoldingMessage } from '../segments/explain-holds.ts';
+import type { RetentionDescription } from '../segments/describe-retention.ts';
+import { explainHolds } from '../segments/explain-holds.ts';
 import type { QueueSnapshot } from './queued-messages.ts';
 import { readQueue } from './sweep-queue.ts';
 
@@ -32,7 +33,7 @@ export async function oldestNeeded(
 export async function queueExcessOf(
   components: Components,
   snapshot: QueueSnapshot,
-): Promise<{ readonly excess: Excess; readonly holder: RetentionHolder } | undefined> {
+): Promise<Excess | undefined> {
   const { loaded, view } = snapshot;
   const { streamId, bytes, segment: active } = loaded.stream;
   const limit = view.rules.maxBytes;
@@ -45,18 +46,20 @@ export async function queueExcessOf(
   if (kept.length <= USUAL_SEGMENTS_MAX || actual <= EXCESS_FACTOR * limit) return undefined;
 
   const ageMs = Math.max(view.nowMs - lastTimeMs, 0);
-  const { group } = loaded.reference;
-  return {
-    excess: { setting: 'max_length_bytes', limit, actual, ageMs },
-    holder: { group, committed: from, ...refusingDestinations(view.state.outbox) },
-  };
+  return { setting: 'max_length_bytes', limit, actual, ageMs };
 }
 
 export async function describeQueueRetention(
   components: Components,
   name: StreamName,
-): Promise<{ readonly excess?: Excess; readonly holds: readonly HoldingMessage[] }> {
-  const found = await queueExcessOf(components, await readQueue(components, name));
-  if (found === undefined) return { holds: [] };
-  return { excess: found.excess, holds: await explainHolds(components, name, [found.holder]) };
+): Promise<RetentionDescription> {
+  const snapshot = await readQueue(components, name);
+  const { loaded, view } = snapshot;
+  const committed = await oldestNeeded(components, snapshot);
+  const { group } = loaded.reference;
+  const holder = { group, committed, ...refusingDestinations(view.state.outbox) };
+  return {
+    excess: await queueExcessOf(components, snapshot),
+    unfinished: await explainHolds(components, name, committed < view.next ? [holder] : []),
+  };
 }

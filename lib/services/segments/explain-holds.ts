@@ -33,7 +33,7 @@ export interface HoldingMessage extends Wait, RetentionHolder {
   readonly text: string;
 }
 
-/** Explains the groups that are furthest behind, unless they have moved on meanwhile. */
+/** Explains the groups that are furthest behind. Only a deleted group is left out, so callers may trim up to the first. */
 export async function explainHolds(
   components: Components,
   stream: StreamName,
@@ -58,7 +58,9 @@ async function findWait(
     const reference = { stream, group: group as GroupName };
     const { loaded, messages } = await confirmedStates(components, reference, runsOf([committed]));
     const isHold = loaded.entry.settings.onFailure === 'hold';
-    return messages[0] && waitOf(messages[0], isHold, components.clock.nowMs());
+    const wait = messages[0] && waitOf(messages[0], isHold, components.clock.nowMs());
+    // A group that has just moved on is working through a backlog.
+    return wait ?? { waitsFor: 'worker' };
   } catch (error) {
     return isCorrupt(error) ? { waitsFor: 'repair' } : ignoreGone(error);
   }

@@ -107,6 +107,22 @@ test.for([
   },
 );
 
+test('SS13: a scrape and the descriptions of all partitions share their reads', async () => {
+  async function readsOfLast(partitions: number) {
+    const { api, countReads } = await open(partitions);
+    await claimIn(api, 2);
+    await passPeriod(api);
+    const reads = await countReads(async () => {
+      await api.call('GET /metrics');
+      for (const partition of range(0, partitions))
+        await ok(api, `GET /v1/streams/all-${partition}`);
+    });
+    return reads.at(-1);
+  }
+
+  expect(await readsOfLast(32)).toBe(await readsOfLast(4));
+});
+
 test('SS13 T8: a joint trim spares a partition that gained a group after its last read', async () => {
   const { api, afterJointRead } = await open(4);
   await passPeriod(api);

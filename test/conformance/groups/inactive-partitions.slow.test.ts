@@ -15,6 +15,9 @@ import {
 import { elapse, ok, withBackOff } from '../../support/queues/queue-steps.ts';
 import { range } from '../../support/read/read-steps.ts';
 
+/** On a table, reports share a read of the other partitions for this long. */
+const SHARED_READ_MS = 10_000;
+
 const IDLE = { inactive_after: '10min' };
 const STEP_MS = 5 * MINUTE_MS;
 
@@ -124,6 +127,7 @@ describe.each(STORES)('a super stream whose group has inactive_after, in %s', (s
     expect(await heldBy()).toEqual([]);
 
     await claimIn(api, 1);
+    await api.clock.advance(SHARED_READ_MS);
 
     expect(await heldBy()).toMatchObject([{ group: 'g' }]);
   });
@@ -140,6 +144,7 @@ describe.each(STORES)('a super stream whose group has inactive_after, in %s', (s
     expect(await preview()).toMatchObject([{ messages: 1, held: 0 }]);
 
     await claimIn(api, 1);
+    await api.clock.advance(SHARED_READ_MS);
 
     expect(await preview()).toMatchObject([{ messages: 1, held: 1 }]);
   });

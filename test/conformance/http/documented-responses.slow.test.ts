@@ -144,6 +144,8 @@ const REQUESTS: readonly Request[] = (
     ['POST /v1/streams/t/read-plan'],
 
     ['GET /v1/streams/t/segments'],
+    ['GET /v1/streams/t/retention'],
+    ['GET /v1/queues/t/retention'],
     [`POST ${STREAM}/trim`, { body: { before: 3 } }],
     [`POST ${STREAM}/trim`, { body: { before: 99 } }],
     ['POST /v1/streams/t/trim', { body: { before: 3 } }],

@@ -40,7 +40,6 @@ const NOT_USING_STORE = [
   'GET /health/live',
   'GET /metrics',
   'GET /v1/whoami',
-  // It reads the store only while dead letters wait for space.
   'GET /v1/disk',
   'GET /v1/openapi.json',
   'GET /nothing',
@@ -49,9 +48,9 @@ const NOT_USING_STORE = [
 ];
 
 /** Every GET route that uses the store, so that each port is covered. */
-const GETS = ROUTES.filter(({ method, operation }) => method === 'GET' && usesStore(operation))
-  .map(({ path }) => `GET ${namedPath(path)}`)
-  .filter((line) => !NOT_USING_STORE.includes(line));
+const GETS = ROUTES.filter(({ method, operation }) => method === 'GET' && usesStore(operation)).map(
+  ({ path }) => `GET ${namedPath(path)}`,
+);
 
 const TIMES = /^store;dur=[0-9]+\.[0-9]{3}, total;dur=[0-9]+\.[0-9]{3}$/;
 const timing = ({ headers }: Answer) => headers.get('server-timing');

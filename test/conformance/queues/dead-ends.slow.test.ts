@@ -55,7 +55,7 @@ const EXCHANGE = 'dead_letter_exchange';
 const KEY = 'dead_letter_routing_key';
 /** Each is a setting of the queue `mail`, which also has a delivery limit. */
 const DEAD_ENDS = [
-  [via('failed'), EXCHANGE, /names a queue.* to "" and dead_letter_routing_key to "failed"$/],
+  [via('failed'), EXCHANGE, /names a queue.* set dead_letter_queue to "failed" instead$/],
   [via('log'), EXCHANGE, /names a stream, not an exchange/],
   [via('absent'), EXCHANGE, /"absent" names no exchange, so dead messages are dropped; declare/],
   [via(''), KEY, /dead_letter_routing_key is not set/],

@@ -46,6 +46,6 @@ test('FD31: the overview says how much space a full disk needs', async ({ page, 
 
   const main = page.getByRole('main');
   await textOf(main).toContain('publishes are refused, and 7 dead letters cannot be stored yet');
-  await textOf(main).toContain('Free or add at least 12 MiB');
+  await textOf(main).toContain('Free or add about 12 MiB');
   await audit(page, 'full-disk');
 });

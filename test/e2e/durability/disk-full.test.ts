@@ -1,6 +1,6 @@
 /** The embedded store on a full disk. Needs root, to mount a small one. */
 import { execFileSync } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
+import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type EmbeddedStore, openFolder } from '../../../lib/embedded/embedded-store.ts';
@@ -27,8 +27,8 @@ afterEach(() => {
 });
 
 describe.each(['inline', 'worker'] as const)('a full disk, written %s', (writer) => {
-  const open = () =>
-    openFolder({ folder: join(disk.path, 'data'), writer, clock: createSystemClock() });
+  const open = (clock = createSystemClock()) =>
+    openFolder({ folder: join(disk.path, 'data'), writer, clock });
 
   test('P7: rejects appends without side effects, and a trim frees space', async () => {
     const store = await open();
@@ -39,6 +39,35 @@ describe.each(['inline', 'worker'] as const)('a full disk, written %s', (writer)
     expect(await store.log.trim(idOf(1), 'next')).toMatchObject({ dropped: stored });
     await expect.poll(() => publishes(store), { timeout: 20_000 }).toBe(true);
     expect(await store.log.tail(S)).toMatchObject({ first: stored, next: stored + 1 });
+    await store.close();
+  });
+
+  test('FD27: only a commit of nothing but dead letters may use the reserve', async () => {
+    const store = await open();
+    await store.log.commit([append]);
+    leaveFree(700 * KIB);
+    const publish = { ...append, batch: batchOf('x') };
+    const deadLetter = { ...publish, ifStreamId: idOf(1), isDeadLetter: true };
+
+    await expect(store.log.commit([deadLetter, publish])).rejects.toThrow('nearly full');
+    expect(await store.log.commit([deadLetter])).toMatchObject([{ kind: 'stored' }]);
+    await store.close();
+  });
+
+  test('FD30: a refusal has the size of its whole commit, and ends a minute after it', async () => {
+    const clock = createSystemClock();
+    let aheadMs = 0;
+    const store = await open({ ...clock, elapsedMs: () => clock.elapsedMs() + aheadMs });
+    leaveFree(2_000 * KIB);
+    const small = { ...append, batch: batchOf('x') };
+
+    await expect(store.log.commit([append, append, append])).rejects.toThrow('nearly full');
+    await store.log.commit([small]);
+    expect(store.disk.space().missingForPublish).toBeGreaterThan(0);
+
+    aheadMs = 60_000;
+    await store.log.commit([small]);
+    expect(store.disk.space().missingForPublish).toBe(0);
     await store.close();
   });
 
@@ -102,6 +131,12 @@ async function publishes(store: EmbeddedStore): Promise<boolean> {
     () => true,
     () => false,
   );
+}
+
+/** The reserve is 819 KiB. */
+function leaveFree(bytes: number): void {
+  const { bavail, bsize } = statfsSync(disk.path);
+  writeFileSync(join(disk.path, 'filler'), Buffer.alloc(bavail * bsize - bytes));
 }
 
 function fillWithBallast(file: string): void {

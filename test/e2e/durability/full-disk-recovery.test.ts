@@ -194,7 +194,7 @@ async function followDeaths(cause, diskMib) {
   const { code, out } = await rig.status();
   expect(code).toBe(1);
   expect((await rig.ok('GET queues/dead')).depth).toBeGreaterThan(0);
-  rig.grow(Number(/Free or add at least (\d+) MiB/.exec(out)[1]));
+  rig.grow(Number(/Free or add about (\d+) MiB/.exec(out)[1]));
 
   await expect.poll(async () => (await rig.ok(`GET ${QUEUE}`)).dead_lettering, PATIENCE).toBe(0);
   await expectRecovery(rig);
@@ -260,7 +260,10 @@ test('FD30: the check follows the size of the refused publish, and another progr
   expect(await service.disk()).toMatchObject({ refuses_publishes: false, needed_bytes: 0 });
 
   expect(await publishes(rig, 'streams/other', { bytes: 700 * KIB })).toBe(false);
-  expect(await rig.status()).toMatchObject({ code: 1 });
+  expect(await rig.status()).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('publishes of 700 KiB are refused'),
+  });
 
   rmSync(filler);
   expect(await rig.status()).toMatchObject({ code: 0 });

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { openMemory } from '../../../lib/embedded/embedded-store.ts';
 import type { Append, LogStore } from '../../../lib/ports/log-store.ts';
+import { diskFullError } from '../../../lib/ports/store-error.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createSystemClock } from '../../../lib/process/system-clock.ts';
 import { createAppendQueue } from '../../../lib/services/publish/append-queue.ts';
@@ -196,4 +197,23 @@ test('P1: with a lane per stream, a slow commit blocks only its own stream', asy
   slow.reject(new Error('gone'));
   await expect(waiting[0]).rejects.toThrow('gone');
   await expect(waiting[2]).rejects.toThrow('gone');
+});
+
+test('FD27: on a full disk, a dead letter is tried without the publishes of its commit', async () => {
+  const { queue, run } = createQueue(async (appends) => {
+    if (!appends.every(({ isDeadLetter }) => isDeadLetter)) throw diskFullError('full');
+    return appends.map(() => ({ kind: 'duplicate' }));
+  });
+  const publish = { stream: streamName('s'), batch: batchOfSize(1), timeMs: 1 };
+  const results = Promise.allSettled(
+    [publish, { ...publish, isDeadLetter: true }, publish].map((one) => queue.submit(one)),
+  );
+
+  await run();
+
+  expect((await results).map(({ status }) => status)).toEqual([
+    'rejected',
+    'fulfilled',
+    'rejected',
+  ]);
 });
