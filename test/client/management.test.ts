@@ -49,6 +49,7 @@ async function usePush({ push }) {
 async function useQueues(varve) {
   const queue = varve.queue('a/q');
   await queue.declare({ maxLength: 5 });
+  expect(await queue.retention()).toEqual({ unfinished: [] });
   await queue.previewUpdate({ maxLength: 4 });
   expect((await queue.update({ maxLength: null, deliveryLimit: 1 })).settings).toEqual({
     delivery_limit: 1,
@@ -119,6 +120,7 @@ async function useStreams(varve) {
   expect(await Array.fromAsync(stream.trace({ offset: 1 }))).toHaveLength(1);
   expect([await stream.trim(1), await stream.purge()]).toMatchObject([{ first: 1 }, { purged: 1 }]);
   expect(await stream.describe()).toMatchObject({ messages: 0 });
+  expect(await stream.retention()).toEqual({ unfinished: [] });
   await stream.delete();
   await stream.delete({ ifExists: true });
   expect(await names(varve.streams())).toEqual([]);
@@ -188,6 +190,7 @@ async function useService({ service }) {
   expect(await service.health('live')).toHaveProperty('status');
   expect(await service.health()).toHaveProperty('status');
   expect(await service.overview()).toHaveProperty('version');
+  expect(await service.disk()).toMatchObject({ refuses_publishes: false });
   expect(await service.whoami()).toHaveProperty('principal');
   expect(await service.metrics()).toContain('varve_');
 }

@@ -51,7 +51,7 @@ export const SLIPS: readonly Slip[] = [
   },
   {
     code: 'dead_letters_dropped',
-    text: 'has no dead_letter_queue',
+    text: 'so a message is dropped after its last attempt',
     entries: [queue({ max_attempts: 5 })],
   },
   {

@@ -144,13 +144,14 @@ function addSettings(groups: Command, context: Context, group: GroupOf): void {
     .description('show settings, position and members')
     .action(async (stream, name) => {
       const info = await group(stream, name).info();
+      if (context.options.json) return await context.print(info);
       const { settings } = info;
       const shown = {
         ...info,
         settings: shownSettings(settings),
         retries: groupRetriesText(settings),
       };
-      await context.print(context.options.json ? info : shown);
+      await context.print(shown);
     });
   deleteCommand(groups)
     .arguments('<stream> <group>')

@@ -12,7 +12,7 @@ import { basic, usersText } from '../../support/users.ts';
 
 /** Written from SPEC A5 and A8, independently of what the routes declare. The first match applies. */
 const RULES = [
-  [/^GET \/(health|v1\/(whoami|docs|openapi))/, []],
+  [/^GET \/(health|v1\/(whoami|docs|openapi|disk))/, []],
   [/^GET \/(metrics|v1\/overview)/, ['tag:monitoring']],
   [/v1\/policies/, ['tag:policymaker']],
   [/v1\/(operator-policies|definitions)/, ['tag:administrator']],
@@ -87,7 +87,9 @@ test.each(ROUTES.flatMap((route) => MODES.map((mode) => ({ route, ...mode }))))(
       return response;
     };
 
-    expect((await call(undefined)).status).toBe(needed.length === 0 ? 200 : 401);
+    // The state of the disk needs credentials, but no scope.
+    const isOpen = needed.length === 0 && route.operation.id !== 'getDisk';
+    expect((await call(undefined)).status).toBe(isOpen ? 200 : 401);
     const isList = route.method === 'GET' && !route.path.includes(':') && needed[0] === 'read';
     for (const missing of needed) {
       const others = scopes(
@@ -105,7 +107,7 @@ test.each(ROUTES.flatMap((route) => MODES.map((mode) => ({ route, ...mode }))))(
     expect(allowed.status, allowed.text).toBeLessThan(300);
     if (isList) expect(allowed.json().items).not.toEqual([]);
     api.http.rateLimiter = { tryAcquire: () => false };
-    expect((await call('')).status).toBe(needed.length === 0 ? 200 : 429);
+    expect((await call('')).status).toBe(isOpen ? 200 : 429);
   },
 );
 

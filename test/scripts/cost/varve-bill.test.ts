@@ -173,7 +173,9 @@ test('the model matches the deployment templates', () => {
 
   expect(STAGE).toEqual({
     alarms: alarms.match(/AWS::CloudWatch::Alarm/g).length,
-    metrics: new Set(alarms.match(/(?<=^ {10}MetricName: )(?!Dropped|Dead|Push)\w+/gm)).size,
+    metrics: new Set(
+      alarms.match(/(?<=^ {10}MetricName: )(?!Dropped|Dead|Push|RetentionHeld)\w+/gm),
+    ).size,
     pushMemoryMb: Number(setting('stages.yml', /push_memory_mb: ([0-9]+)/)),
     maintainMemoryMb: Number(setting('stages.yml', /maintain_memory_mb: ([0-9]+)/)),
     assistMemoryMb: Number(setting('stages.yml', new RegExp(` ${assistMemory}: ([0-9]+)`))),
