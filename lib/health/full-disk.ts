@@ -8,7 +8,7 @@ import type {
 } from '../client/connect.ts';
 import type { Finding, Remedy } from './diagnosis.ts';
 import { loadEach, optional } from './loading.ts';
-import { finishingRemedy, waitClause } from './storage.ts';
+import { finishingRemedy, removingRemedies, waitClause } from './storage.ts';
 import { bytes, plural } from './units.ts';
 
 type Resource = StreamInfo | QueueInfo;
@@ -75,7 +75,9 @@ function diagnoseSize(resource: Resource, unfinished: readonly UnfinishedMessage
     : ruleOf(resource);
   const remedies = [
     ...unfinished.map((message) => finishingRemedy(resource, message)),
-    ...(isQueue ? [] : segmentRemedies(resource, unfinished)),
+    ...(isQueue
+      ? removingRemedies(resource, unfinished[0])
+      : segmentRemedies(resource, unfinished)),
   ];
   const advice = [size, rule, ...unfinished.map(waitClause)].join('; ');
   return { tone: 'warn', text: 'is large', advice, remedies, isNotice: true };
@@ -83,19 +85,22 @@ function diagnoseSize(resource: Resource, unfinished: readonly UnfinishedMessage
 
 function ruleOf({ retention, effective_settings: settings }: StreamInfo): string {
   if (retention.kept === 'no-limit') return 'it has no limit, so it keeps finished messages too';
-  if (retention.kept === 'due') return 'retention frees part of that within a minute';
+  if (retention.kept === 'due') return 'retention is due to free part of that';
   const segment = bytes(Number(settings['segment_max_bytes']?.value));
   return `retention removes only whole segments that are beyond its limit, of up to ${segment} each (segment_max_bytes)`;
 }
 
 /** A trim frees space only if it covers a whole segment. */
 function segmentRemedies(
-  { name, retention: { oldest } }: StreamInfo,
+  { name, retention: { oldest, kept } }: StreamInfo,
   [first]: readonly UnfinishedMessage[],
 ): Remedy[] {
   if (!oldest) return [];
-  if (first && first.offset < oldest.end)
-    return [{ text: 'If that frees no space within a minute, run varve status again' }];
+  if (first && first.offset < oldest.end) {
+    const text =
+      'No way here frees space by itself, so run varve status again afterwards, which then offers a trim';
+    return [...(kept === 'held' ? [] : [{ text }]), ...removingRemedies({ name }, first)];
+  }
   return [
     {
       text: `Remove its oldest segment, of ${bytes(oldest.bytes)}, which no group needs, for every reader`,

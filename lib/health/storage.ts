@@ -41,6 +41,7 @@ export function diagnoseExcess(
     ...messages.map((message) => finishingRemedy(resource, message)),
     { text: `If this size is acceptable, raise ${setting}, which frees no space` },
     ...removingRemedies(resource, messages[0]),
+    ...(messages[0]?.group === undefined ? [] : [hardLimitRemedy(resource)]),
   ];
   const size = `keeps ${show(actual)}, ${factor} its ${setting} of ${show(limit)}`;
   const advice = [size, ...messages.map(waitClause)].join('; ');
@@ -92,22 +93,34 @@ export function finishingRemedy(resource: HeldResource, message: UnfinishedMessa
   }
 }
 
-function removingRemedies(resource: HeldResource, oldest: UnfinishedMessage | undefined): Remedy[] {
+/** Gives up the oldest unfinished message, or its group. */
+export function removingRemedies(
+  { name }: HeldResource,
+  oldest: UnfinishedMessage | undefined,
+): Remedy[] {
   if (oldest === undefined) return [];
-  const { name, superStream } = resource;
   const { group, offset, waits_for: waitsFor } = oldest;
   if (group === undefined) {
     // A leased or dead message is not waiting, so it cannot be discarded.
     if (waitsFor !== 'retry' && waitsFor !== 'worker') return [];
-    const command = commandFor('discard', resource, oldest);
+    const command = commandFor('discard', { name }, oldest);
     return [{ text: `Give up message ${offset}`, command, removesMessages: true }];
   }
-  const trim: Remedy = {
-    text: `Give up message ${offset} and the finished ones before it, for every group and reader`,
-    command: { action: 'streams trim', names: [name], flags: ['--before', `${offset + 1}`] },
-    removesMessages: true,
-  };
-  const hardLimit: Remedy = {
+  // Any other message may be the first of a whole backlog.
+  const hasFailed = ['retry', 'redrive', 'dead_letter'].includes(waitsFor);
+  if (!hasFailed)
+    return [{ text: `Delete ${group} if it is no longer needed`, removesMessages: true }];
+  return [
+    {
+      text: `Give up message ${offset} and the finished ones before it, for every group and reader`,
+      command: { action: 'streams trim', names: [name], flags: ['--before', `${offset + 1}`] },
+      removesMessages: true,
+    },
+  ];
+}
+
+function hardLimitRemedy({ name, superStream }: HeldResource): Remedy {
+  return {
     text: 'Let retention remove unfinished messages, now and from now on',
     command: {
       action: superStream === undefined ? 'streams update' : 'super-streams update',
@@ -116,11 +129,4 @@ function removingRemedies(resource: HeldResource, oldest: UnfinishedMessage | un
     },
     removesMessages: true,
   };
-  const deletion: Remedy = {
-    text: `Delete ${group} if it is no longer needed`,
-    removesMessages: true,
-  };
-  // Any other message may be the first of a whole backlog.
-  const hasFailed = ['retry', 'redrive', 'dead_letter'].includes(waitsFor);
-  return [hasFailed ? trim : deletion, hardLimit];
 }

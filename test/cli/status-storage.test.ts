@@ -185,12 +185,31 @@ test('FD33: a full disk names what keeps the largest resources, below any excess
   expect(before).toMatch(
     /jobs stores 10 B; .*; message 0 awaits a retry.*varve queues retry jobs/s,
   );
-  expect(before).not.toContain('streams trim');
+  expect(before).toMatch(/run varve status again afterwards.*queues discard jobs --offsets 0/s);
+  expect(before.match(/streams trim events --before \d+/g)).toEqual([
+    'streams trim events --before 1',
+  ]);
   await runPrinted(/varve groups retry .*/.exec(before)[0]);
   await (await stream.group('billing').receive({ member: 'm' })).ack();
   await runPrinted(/varve streams trim .*/.exec((await status('--check')).out)[0]);
   expect(await stream.describe()).toMatchObject({ bytes: 0 });
   expect(await stream.group('billing').info()).toMatchObject({ dropped: 0 });
+});
+
+test('FD33: the oldest segment is offered once the first unfinished message is beyond it', async ({
+  rig: { api, varve, status },
+}) => {
+  const stream = varve.stream('events');
+  await stream.declare({ segmentMaxBytes: 1 });
+  await stream.group('billing').declare();
+  for (const count of [2, 3]) await stream.publish(Array(count).fill({ text: 'a' }));
+  const finishOne = async () => (await stream.group('billing').receive({ max: 1 })).ack();
+  fillDisk(api);
+
+  await finishOne();
+  expect((await status('--check')).out).not.toContain('streams trim');
+  await finishOne();
+  expect((await status('--check')).out).toContain('streams trim events --before 2');
 });
 
 test('T45: no trim is offered past a group that moves on during the request', async ({

@@ -22,7 +22,8 @@ beforeEach(() => {
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=16m', 'tmpfs', disk.path]);
 });
 afterEach(() => {
-  execFileSync('umount', [disk.path]);
+  // Lazily, because a test that fails leaves its store open.
+  execFileSync('umount', ['--lazy', disk.path]);
   disk[Symbol.dispose]();
 });
 
