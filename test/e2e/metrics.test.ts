@@ -9,6 +9,8 @@ import { temporaryFolder } from '../support/temporary-folder.ts';
 import { readSource } from '../tidy/source-files.ts';
 
 const OF_AWS = /^varve_(?:aws|lost_answers)_/;
+/** These have a sample, and so a label, only during a hold. */
+const OF_A_HOLD = /_retention_held_seconds$/;
 const OF_BOTH = /^varve_(?:lost_objects|audit)_/;
 /** Matches a table row: the name, and the labels in braces. */
 const ROW = /^\| `(varve_[a-z0-9_]+)(?:\{([a-z, ]+)\})?` \|/gm;
@@ -28,7 +30,10 @@ test('the documented metrics match the exposed ones', async () => {
   const text = await answer.text();
   await server.end('SIGTERM');
 
-  expect(listed().filter(([name]) => !OF_AWS.test(name))).toEqual(shownIn(text));
+  const expected = listed()
+    .filter(([name]) => !OF_AWS.test(name))
+    .map(([name, labels]) => [name, OF_A_HOLD.test(name) ? '' : labels]);
+  expect(expected).toEqual(shownIn(text));
 });
 
 test('every metric of the AWS store is documented', () => {
