@@ -26,13 +26,14 @@ const test = base.extend('url', async ({ task: _ }) => {
 
 /** Answers as 0.10.0 does: without the warnings about a change, and without `later` in a preview. */
 async function asEarlierService(url: string): Promise<string> {
+  const newCodes = [...CHANGE_CODES, 'warnings_omitted'];
   const proxy = createServer(async (request, response) => {
     const { method = 'GET', url: path = '' } = request;
     const headers = { 'content-type': 'application/json' };
     const body = await buffer(request);
     const answer = await fetch(url + path, { method, headers, ...(body.length > 0 && { body }) });
     const json = await answer.json();
-    json.warnings = json.warnings?.filter(({ code }) => !CHANGE_CODES.includes(code));
+    json.warnings = json.warnings?.filter(({ code }) => !newCodes.includes(code));
     if (json.removals) json.removals.later = undefined;
     response.writeHead(answer.status, headers).end(JSON.stringify(json));
   }).listen(0, '127.0.0.1');
@@ -155,6 +156,18 @@ describe.each([
     expect(await warningsOfCommand(service, update)).toEqual([
       expect.stringContaining('3600 milliseconds'),
     ]);
+  });
+
+  test('IN28 IN30: warnings about retries displace no ambiguous unit', async ({ url }) => {
+    const queues = Array.from({ length: 50 }, (_, at) => ({ name: `q${at}`, max_attempts: 5 }));
+    const lines = await warningsOfCommand(await serviceAt(url), 'apply -f - --dry-run', {
+      queues: [...queues, { name: 'last', message_ttl: '6m' }],
+      policies: [{ name: 'p', pattern: '^logs', definition: { 'max-age': '6m' } }],
+    });
+
+    expect(lines.filter((line) => line.includes('6m means'))).toHaveLength(2);
+    expect(lines).toHaveLength(100);
+    expect(lines.at(-1)).toContain('the others are left out');
   });
 
   test('T54 Q17: a command knows of policies and push targets', async ({ url }) => {

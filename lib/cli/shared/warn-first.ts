@@ -10,12 +10,12 @@ import {
   NO_BACKOFF,
   unitWarning,
 } from '../../core/warnings/entry-warnings.ts';
+import { limitWarnings } from '../../core/warnings/warning-limit.ts';
 import { comingQueueWarnings, comingWarnings } from '../../health/coming-warnings.ts';
 import { collect, loadEach } from '../../health/loading.ts';
 import { asFields } from '../../wire/fields.ts';
 import type { Context } from './context.ts';
 import { withoutTargets } from './definitions-file.ts';
-import { WARNINGS_MAX } from './yaml-warnings.ts';
 
 /** The name of a queue, or the way to describe any other resource. */
 export type Subject = { readonly queue: string } | ((client: Client) => Promise<object>);
@@ -85,5 +85,5 @@ export async function warnOfDefinitions(
   const deployed = { ...NOTHING_DEPLOYED, changes, policies, pushedQueues };
   const warnings = finish(definitionWarnings(plainDocument(sections), definitions, deployed));
   const lacking = warnings.filter(({ code }) => CHANGE_CODES.includes(code));
-  for (const warning of lacking.slice(0, WARNINGS_MAX)) context.printWarning(warning);
+  for (const warning of limitWarnings(lacking)) context.printWarning(warning);
 }

@@ -32,7 +32,7 @@ import {
   streamResources,
 } from '../policies/shadowed-policies.ts';
 import { bindingWarnings } from './binding-warnings.ts';
-import { CHANGE_CODES, type EntryChange, entryWarnings } from './entry-warnings.ts';
+import { AMBIGUOUS_UNIT, CHANGE_CODES, type EntryChange, entryWarnings } from './entry-warnings.ts';
 
 /** As an import reports it. */
 export interface EntryDifference {
@@ -74,13 +74,15 @@ export function* definitionWarnings(
   const ofEntries = yield* warningsOfEntries(document, definitions, { deployed, ranked });
   // A response has room for 100 warnings, and a first import can have these for each of its entries.
   const isOfChange = ({ code }: SettingWarning): boolean => CHANGE_CODES.includes(code);
+  const ofChanges = ofEntries.filter(isOfChange);
   return [
     ...ofEntries.filter((warning) => !isOfChange(warning)),
     ...unusablePolicies(definitions),
     ...(yield* warningsOfBindings(definitions)),
     ...(yield* shadowedPolicies(definitions, { deployed, ranked })),
     ...(yield* plannedStreamWarnings(definitions, planned)),
-    ...ofEntries.filter(isOfChange),
+    ...ofChanges.filter(({ code }) => code === AMBIGUOUS_UNIT),
+    ...ofChanges.filter(({ code }) => code !== AMBIGUOUS_UNIT),
   ];
 }
 

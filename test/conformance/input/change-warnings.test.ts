@@ -131,3 +131,13 @@ test('IN28: a hundred new warnings do not displace another', async ({ api }) => 
   expect(found).toContain('duration_in_milliseconds queues[60].message_ttl');
   expect(found).toContainEqual(expect.stringMatching(/^dead_letters_unroutable/));
 });
+
+test.for([
+  [50, 'dead_letters_dropped queues[49].dead_letter_queue'],
+  [51, 'warnings_omitted warnings'],
+] as const)('IN30: the hundredth warning for %i queues is %s', async ([length, last], { api }) => {
+  const queues = Array.from({ length }, (_, at) => ({ name: `q${at}`, max_attempts: 5 }));
+  const found = await warned(api, 'POST /v1/definitions?dry_run=true', { queues });
+
+  expect(found.slice(99)).toEqual([last]);
+});
