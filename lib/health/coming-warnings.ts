@@ -2,18 +2,26 @@
 import type { Client } from '../client/connect.ts';
 import type { Fields } from '../core/log/field-table.ts';
 import type { SettingWarning } from '../core/log/setting-warnings.ts';
-import { withPolicy } from '../core/policies/applied-policy.ts';
+import { type AppliedPolicy, withPolicy } from '../core/policies/applied-policy.ts';
+import { requiredPrefix } from '../core/policies/pattern-prefix.ts';
 import {
   parseQueueSettings,
   QUEUE_ALIASES,
   queueDifference,
 } from '../core/queues/queue-settings.ts';
-import { entryWarnings, type PlannedQueue } from '../core/warnings/entry-warnings.ts';
+import { entryWarnings, hasRetryKey, type PlannedQueue } from '../core/warnings/entry-warnings.ts';
 import { asFields } from '../wire/fields.ts';
 import { collect } from './loading.ts';
 
-/** The keys of a policy that decide the warnings about a queue's retries. */
-const RETRY_KEY = /^(?:delivery.limit|backoff|dead.letter.exchange)$/;
+/** The values that policies will give a queue with these declared settings. Undefined if that is unknown. */
+export type PolicyLookup = (name: string, declared: Fields) => Promise<AppliedPolicy | undefined>;
+
+interface WrittenQueue {
+  readonly name: string;
+  readonly written: Fields;
+  /** By default, only policies that cannot match are ruled out. */
+  readonly lookUp?: PolicyLookup;
+}
 
 /** Calls `describe` only if a unit is ambiguous. If that fails, the value counts as new. */
 export async function comingWarnings(
@@ -29,8 +37,7 @@ export async function comingWarnings(
 /** Leaves the warnings about retries to the service if it cannot tell which settings the queue will have. */
 export async function comingQueueWarnings(
   client: Client,
-  name: string,
-  written: Fields,
+  { name, written, lookUp = lookUpByPrefix(client) }: WrittenQueue,
 ): Promise<readonly SettingWarning[]> {
   let described: Fields | undefined;
   try {
@@ -38,13 +45,12 @@ export async function comingQueueWarnings(
   } catch (error) {
     if (asFields(error)['code'] !== 'queue_not_found') return entryWarnings(written, {});
   }
-  const queue = await plannedQueue(client, written, described);
+  const queue = await plannedQueue({ name, written, lookUp }, described);
   return entryWarnings(written, { before: described?.['settings'], queue });
 }
 
 async function plannedQueue(
-  client: Client,
-  written: Fields,
+  { name, written, lookUp }: Required<WrittenQueue>,
   described: Fields | undefined,
 ): Promise<PlannedQueue | undefined> {
   const present = asFields(described?.['settings']);
@@ -53,15 +59,15 @@ async function plannedQueue(
   if (before.kind !== 'ok' || after.kind !== 'ok') return undefined;
   if (described && queueDifference(after.settings, before.settings) === undefined) return undefined;
   const effective = Object.entries(asFields(described?.['effective_settings']));
-  const ofPolicies = effective.flatMap(([name, setting]) => {
+  const ofPolicies = effective.flatMap(([field, setting]) => {
     const { value, source } = asFields(setting);
-    return String(source).includes(':') ? [[name, { value, source }]] : [];
+    return String(source).includes(':') ? [[field, { value, source }]] : [];
   });
-  const settings = withPolicy(after.settings, Object.fromEntries(ofPolicies));
-  if (settings.delivery_limit === undefined) return undefined;
   // A description does not show a policy's value that the queue's own has hidden.
   const mayUncover = !described || Object.values(written).includes(null);
-  if (mayUncover && (await mayHaveRetryPolicy(client))) return undefined;
+  const uncovered = mayUncover ? await lookUp(name, after.settings) : {};
+  if (uncovered === undefined) return undefined;
+  const settings = withPolicy(after.settings, { ...Object.fromEntries(ofPolicies), ...uncovered });
   return { settings, hasPushTarget: Boolean(described?.['push']) };
 }
 
@@ -73,10 +79,17 @@ function withoutReplaced(present: Fields, written: Fields): Fields {
   return Object.assign({}, present, ...replaced);
 }
 
-async function mayHaveRetryPolicy(client: Client): Promise<boolean> {
-  const policies = await collect(client.policies()).catch(() => undefined);
-  if (policies === undefined) return true;
-  return policies.some(({ definition }) =>
-    Object.keys(definition).some((key) => RETRY_KEY.test(key)),
-  );
+/** Runs no pattern, because a browser's own regular expressions can take exponential time. */
+function lookUpByPrefix(client: Client): PolicyLookup {
+  return async (name, declared) => {
+    if (declared['delivery_limit'] === undefined) return undefined;
+    const policies = await collect(client.policies()).catch(() => undefined);
+    const mayApply = policies?.some(
+      (policy) =>
+        hasRetryKey(policy) &&
+        /all|queues/.test(policy.apply_to) &&
+        name.startsWith(requiredPrefix(policy.pattern)),
+    );
+    return mayApply === false ? {} : undefined;
+  };
 }

@@ -9,6 +9,7 @@ import { stringify } from 'yaml';
 import { VarveStage } from '../../lib/cdk/stage.ts';
 import { type Client, connect } from '../../lib/client/connect.ts';
 import { CHANGE_CODES } from '../../lib/core/warnings/entry-warnings.ts';
+import { comingQueueWarnings } from '../../lib/health/coming-warnings.ts';
 import { createApi } from '../support/api.ts';
 import { runCli } from '../support/cli.ts';
 import { listen } from '../support/http/listen.ts';
@@ -185,6 +186,37 @@ describe.each([
     expect(await warningsOfCommand(service, 'apply -f -', file)).toEqual([]);
   });
 });
+
+test('T54: on 0.10.0, a command counts only the policies that apply', async ({ url }) => {
+  const service = await asEarlierService(url);
+  const definition = { 'delivery-limit': 2, backoff: { base: '1s' } };
+  await connect({ url }).policy('p').set({ pattern: 'mail$', definition });
+
+  expect(await warningsOfCommand(service, 'queues create jobs --max-attempts 5')).toEqual([
+    expect.stringContaining('max_attempts is 5 and the queue has no backoff'),
+    expect.stringContaining('is dropped'),
+  ]);
+  expect(await warningsOfCommand(service, 'queues create mail')).toEqual([
+    expect.stringMatching(/max_attempts is 3 .*is dropped/),
+  ]);
+});
+
+test.for([
+  [{ pattern: '^j2' }, 2],
+  [{ pattern: '.*', applyTo: 'streams' }, 2],
+  [{ pattern: '^jobs' }, 0],
+  [{ pattern: '^jx?obs' }, 0],
+  [{ pattern: '^mail|jobs' }, 0],
+] as const)(
+  'T54: with a backoff for %j, the console has %i warnings',
+  async ([policy, count], { url }) => {
+    const { client } = listening(url);
+    await client.policy('p').set({ ...policy, definition: { backoff: { base: '1s' } } });
+    const queue = { name: 'jobs', written: { max_attempts: 5 } };
+
+    expect(await comingQueueWarnings(client, queue)).toHaveLength(count);
+  },
+);
 
 test('Q17: a queue whose target --without-push leaves out needs no backoff', async ({ url }) => {
   const settings = { max_attempts: 5, dead_letter_queue: 'dead' };

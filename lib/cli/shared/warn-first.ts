@@ -12,10 +12,11 @@ import {
 } from '../../core/warnings/entry-warnings.ts';
 import { limitWarnings } from '../../core/warnings/warning-limit.ts';
 import { comingQueueWarnings, comingWarnings } from '../../health/coming-warnings.ts';
-import { collect, loadEach } from '../../health/loading.ts';
+import { loadEach } from '../../health/loading.ts';
 import { asFields } from '../../wire/fields.ts';
 import type { Context } from './context.ts';
 import { withoutTargets } from './definitions-file.ts';
+import { policyLookup, storedPolicies } from './queue-policies.ts';
 
 /** The name of a queue, or the way to describe any other resource. */
 export type Subject = { readonly queue: string } | ((client: Client) => Promise<object>);
@@ -34,7 +35,7 @@ export async function warnOfSettings(
   const client = context.connect(1);
   const warnings = await (typeof subject === 'function'
     ? comingWarnings(written, () => subject(client))
-    : comingQueueWarnings(client, subject.queue, written));
+    : comingQueueWarnings(client, { name: subject.queue, written, lookUp: policyLookup(client) }));
   for (const warning of warnings) context.printWarning(warning);
   // The service gets `6min` as `6m`.
   context.ignoreWarning(AMBIGUOUS_UNIT);
@@ -73,8 +74,7 @@ export async function warnOfDefinitions(
   const definitions = parsePlain(sections);
   if (definitions === undefined) return;
   const client = context.connect(1);
-  const stored = await collect(client.policies()).catch(() => []);
-  const policies = stored.map((policy) => ({ ...policy, kind: 'policy' as const }));
+  const policies = await storedPolicies(client).catch(() => []);
   const pushedQueues = await loadEach(mayNeedBackoff(changes), undefined, async (name) => {
     const described = await client
       .queue(name)

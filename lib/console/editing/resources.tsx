@@ -25,7 +25,9 @@ export function Create({ kind }: { kind: keyof typeof KINDS }): VNode {
       main={KINDS[kind].main}
       omit={['delivery_limit']}
       warnings={
-        kind === 'queue' ? (body, name) => comingQueueWarnings(client, name, body) : undefined
+        kind === 'queue'
+          ? (written, name) => comingQueueWarnings(client, { name, written })
+          : undefined
       }
       save={async (body, name) => {
         const resource: { declare(settings: never): Promise<object> } = KINDS[kind].open(name);
@@ -54,7 +56,9 @@ export function Edit({
       main={KINDS[kind].main}
       omit={['type', 'max_priority', 'delivery_limit']}
       current={shownSettings(settings)}
-      warnings={kind === 'queue' ? (body) => comingQueueWarnings(client, name, body) : undefined}
+      warnings={
+        kind === 'queue' ? (written) => comingQueueWarnings(client, { name, written }) : undefined
+      }
       preview={(body) => KINDS[kind].open(name).previewUpdate(body)}
       save={(body) =>
         KINDS[kind]

@@ -4,6 +4,7 @@ import { RE2JS } from 're2js';
 import { asFields } from '../../wire/fields.ts';
 import { rethrowLoadFailure } from '../load-failure.ts';
 import { PATTERN_COST_MAX, patternCost, TOKEN } from './pattern-cost.ts';
+import { requiredPrefix } from './pattern-prefix.ts';
 
 /** Matching is linear in the name, times the size of the compiled pattern. */
 const PROGRAM_SIZE_MAX = 2_000;
@@ -32,14 +33,6 @@ export function compilePattern(pattern: string): {
     size: excluded.size + rest.size,
     test: (name) => !excluded.test(name) && rest.test(name),
   };
-}
-
-/** Every matching name starts with this, which rules out most names much faster than the pattern does. */
-function requiredPrefix(pattern: string): string {
-  if (pattern.includes('|')) return '';
-  // A repetition can make the last character optional, also across flags or an empty quotation.
-  const [, literal = ''] = /^\^([\w-]*)[\w-]/.exec(pattern) ?? [];
-  return literal;
 }
 
 /** RE2 has no lookahead, but one at the start of every match is a pattern of its own. */

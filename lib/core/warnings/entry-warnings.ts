@@ -46,6 +46,7 @@ const ENTRY_FIELDS: FieldTable = {
   definition: { type: objectType(RESOURCE_FIELDS), description: '' },
 };
 const BARE_UNIT = /^(\d+(?:\.\d+)?) ?([mM])$/;
+const RETRY_KEY = /^(?:delivery.limit|backoff|dead.letter.exchange)$/;
 
 /** A value as it was written, with the row of its setting. */
 interface WrittenSetting {
@@ -157,6 +158,11 @@ export function unitWarning({ field, row, value }: WrittenSetting): SettingWarni
   const isTooLong = (lengthOf(value) ?? 0) > (shape.max ?? Number.POSITIVE_INFINITY);
   const remark = isTooLong ? 'which is above the maximum' : `the same as ${inMonths}`;
   return meaning(`month${ending}, ${remark}; if you meant minutes, write ${inMinutes}`);
+}
+
+/** Whether a policy has a key that decides the warnings about a queue's retries. */
+export function hasRetryKey({ definition }: { readonly definition?: unknown }): boolean {
+  return Object.keys(asFields(definition)).some((key) => RETRY_KEY.test(key));
 }
 
 function retryWarnings({ settings, hasPushTarget }: PlannedQueue): SettingWarning[] {
