@@ -44,7 +44,7 @@ export function groupRetriesText(settings: Fields): string {
   return attemptsText(attempts, backOffOf(settings['backoff']));
 }
 
-/** Undefined if the attempts have no limit. Without a backoff, a push target or a policy may still add waits. */
+/** Undefined if the attempts have no limit. Without a backoff, a push target may still add waits. */
 export function queueRetriesText(settings: Fields, mayWait: boolean): string | undefined {
   const attempts = inGuideNames(settings)['max_attempts'];
   if (typeof attempts !== 'number') return undefined;
