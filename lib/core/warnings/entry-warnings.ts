@@ -165,7 +165,7 @@ export function hasRetryKey({ definition }: { readonly definition?: unknown }): 
   return Object.keys(asFields(definition)).some((key) => RETRY_KEY.test(key));
 }
 
-function retryWarnings({ settings, hasPushTarget }: PlannedQueue): SettingWarning[] {
+export function retryWarnings({ settings, hasPushTarget }: PlannedQueue): SettingWarning[] {
   const { delivery_limit: limit, backoff, dead_letter_exchange: exchange } = settings;
   if (typeof limit !== 'number') return [];
   const attempts = `max_attempts is ${limit + 1}`;

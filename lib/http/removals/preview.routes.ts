@@ -14,8 +14,10 @@ import {
 } from '../../core/policies/policy.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import { queueChange } from '../../core/warnings/entry-warnings.ts';
+import { maySee } from '../../services/dead-letters/check-routes.ts';
 import type { GroupChange } from '../../services/groups/declare-group.ts';
 import { withPolicies } from '../../services/policies/change-policies.ts';
+import { checkPolicyRetries } from '../../services/policies/check-retries.ts';
 import { checkPreviewedPolicy } from '../../services/policies/check-shadows.ts';
 import { listGroups } from '../../services/policies/export-definitions.ts';
 import { estimateRemovals, type PlannedChange } from '../../services/removals/estimate-removals.ts';
@@ -101,15 +103,19 @@ function policyPreviews(kind: PolicyKind): readonly Route[] {
       body: policyBody(kind),
       async plan({ components, principal, warnings }, { policy: name }, body) {
         const { policy } = accepted(tryParse(() => ({ policy: parsePolicy(kind, name, body) })));
-        const { after, changes, listed } = await planPolicyChange(components, (before) => {
-          warnings.checkChange({ before: before.find(isPolicy(policy)) });
-          return withPolicies(before, [policy]);
-        });
+        const { before, after, changes, listed } = await planPolicyChange(components, (stored) =>
+          withPolicies(stored, [policy]),
+        );
+        warnings.checkChange({ before: before.find(isPolicy(policy)) });
         if (listed === undefined) return changes;
         warnings.addAll([neverAppliesWarning(policy)]);
         warnings.addAll(
           await checkPreviewedPolicy(components.clock, principal, { policy, after, listed }),
         );
+        const streams = changes
+          .map(({ entry }) => entry)
+          .filter((entry) => maySee(principal, entry));
+        warnings.addAll(await checkPolicyRetries(components, { before, after, policy, streams }));
         return changes;
       },
     }),

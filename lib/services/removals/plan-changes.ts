@@ -76,6 +76,7 @@ export function planGroupChange(
 }
 
 export interface PlannedPolicies {
+  readonly before: readonly Policy[];
   readonly after: readonly Policy[];
   readonly changes: readonly PlannedChange[];
   /** Every stream and queue, with settings only where the plan needed them. Absent if no policy changes. */
@@ -89,7 +90,7 @@ export async function planPolicyChange(
   const { policies: before } = await components.policies.load();
   const after = change(before);
   const policies = { before, after };
-  if (changedPolicies(policies).length === 0) return { after, changes: [] };
+  if (changedPolicies(policies).length === 0) return { before, after, changes: [] };
   const isReached = await reachOf(components, policies);
   const needsStreams = mayTightenStreams(policies);
   const listed = new Map<StreamName, ListedStream>();
@@ -105,7 +106,7 @@ export async function planPolicyChange(
       : [],
   );
   for (const entry of entries) listed.set(entry.name, entry);
-  return { after, changes: planned.flat(), listed: [...listed.values()] };
+  return { before, after, changes: planned.flat(), listed: [...listed.values()] };
 }
 
 /** Tells whether a changed policy matches a name, which is much faster than matching all policies. */

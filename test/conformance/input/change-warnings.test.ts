@@ -1,6 +1,7 @@
 /** The warnings that only a creation or a change gets: an ambiguous unit, and a queue that drops a failing job. */
 import { expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
+import { ALL_SCOPES, securedApi } from '../../support/http/secured-api.ts';
 import { warned, warnedByImport, warningsOf } from '../../support/warning-steps.ts';
 
 const NO_BACKOFF = 'retries_without_backoff backoff';
@@ -140,4 +141,77 @@ test.for([
   const found = await warned(api, 'POST /v1/definitions?dry_run=true', { queues });
 
   expect(found.slice(99)).toEqual([last]);
+});
+
+const LIMIT = { pattern: '^plain', definition: { 'delivery-limit': 2 } };
+const bothAt = (field: string): string[] => [
+  `retries_without_backoff ${field}`,
+  `dead_letters_dropped ${field}`,
+];
+
+test('Q20: a policy warns once of the queues that it gives a limit', async ({ api }) => {
+  for (const name of ['other', 'plain1', 'plain2']) await api.call(`PUT /v1/queues/${name}`);
+  const lines = ['POST /v1/policies/p/preview', 'PUT /v1/policies/p'];
+
+  for (const line of lines)
+    expect(await warned(api, line, LIMIT)).toEqual(bothAt('definition.delivery-limit'));
+  for (const line of lines) expect(await warned(api, line, LIMIT)).toEqual([]);
+  const longer = { ...LIMIT, definition: { ...LIMIT.definition, 'max-length': 1e7 } };
+  for (const line of lines) expect(await warned(api, line, longer)).toEqual([]);
+});
+
+test('Q20: a policy that takes away a backoff names a queue without a push target', async ({
+  api,
+}) => {
+  const settings = { max_attempts: 3, dead_letter_queue: 'failed' };
+  await warnedByImport(api, {
+    policies: [{ name: 'p', pattern: '^plain', definition: { backoff: BACKOFF } }],
+    queues: [
+      { name: 'failed' },
+      { name: 'plain1', ...settings, push: { ...PUSH, paused: true } },
+      { name: 'plain2', ...settings },
+    ],
+  });
+  const policy = { pattern: '^plain', definition: { lease: '1min' } };
+
+  expect(await warningsOf(api, ['PUT /v1/policies/p', policy])).toMatchObject([
+    {
+      field: 'definition',
+      message: expect.stringMatching(/^for the queue "plain2": .* no backoff/),
+    },
+  ]);
+});
+
+test("Q20: an import warns of a queue that it leaves unchanged, unless it is a broker's export", async ({
+  api,
+}) => {
+  await api.call('PUT /v1/queues/plain');
+  const policies = [{ name: 'p', ...LIMIT }];
+  const dryRun = (document: object): Promise<readonly string[]> =>
+    warned(api, 'POST /v1/definitions?dry_run=true', document);
+
+  expect(await dryRun({ rabbit_version: '4.0.0', policies })).toEqual([]);
+  expect(await dryRun({ policies, queues: [{ name: 'plain', lease: '1min' }] })).toEqual(
+    [NO_BACKOFF, DROPPED].map(inEntry),
+  );
+  expect(await dryRun({ policies, queues: [{ name: 'plain', push: PUSH }] })).toEqual([
+    'dead_letters_dropped policies',
+  ]);
+  expect(await warnedByImport(api, { policies, queues: [{ name: 'plain' }] })).toEqual(
+    bothAt('policies'),
+  );
+  expect(await warnedByImport(api, { policies })).toEqual([]);
+});
+
+test('Q20 A5: a policy names only a queue that its caller may read', async () => {
+  const { json } = await securedApi();
+  for (const name of ['plain1', 'plain2']) await json(ALL_SCOPES, `PUT /v1/queues/${name}`);
+
+  for (const line of ['POST /v1/policies/p/preview', 'PUT /v1/policies/p']) {
+    const { warnings } = await json('tag:policymaker read:*/plain2', line, LIMIT);
+    expect(warnings.map(({ message }) => message.split(':')[0])).toEqual([
+      'for the queue "plain2"',
+      'for the queue "plain2"',
+    ]);
+  }
 });
