@@ -30,11 +30,47 @@ test('F12 T3: has no note for ordinary settings', () => {
   expect(notes(sections)).toEqual([]);
 });
 
-test('IN28: concludes nothing from a token, and still checks the other settings', () => {
+const JOBS = { name: 'jobs', max_attempts: 5 };
+const FIRST = { name: 'a', pattern: '^jobs', definition: { 'max-length': 5 } };
+const SECOND = { name: 'b', pattern: '^jobs', definition: { lease: '1min' } };
+const NO_BACKOFF = expect.stringMatching(/"jobs"\): .* has no backoff/);
+const DROPPED = expect.stringMatching(/"jobs"\): .* has no dead_letter_queue/);
+const SHADOWED = expect.stringContaining('"a" and "b" both match');
+const SAFE = { backoff: { base: '1s' }, 'dead-letter-exchange': 'dead' };
+
+test.for<[Sections, unknown[]]>([
+  [{ queues: [{ ...JOBS, backoff: TOKEN }] }, [DROPPED]],
+  [{ queues: [{ ...JOBS, single_active_consumer: TOKEN }] }, [DROPPED]],
+  [{ queues: [JOBS], policies: [{ ...FIRST, definition: { backoff: TOKEN } }] }, [DROPPED]],
+  [{ queues: [JOBS], policies: [{ ...FIRST, definition: { 'delivery-limit': TOKEN } }] }, []],
+  [{ queues: [JOBS], policies: [{ ...FIRST, pattern: TOKEN, definition: SAFE }] }, []],
+  [{ queues: [{ ...JOBS, name: TOKEN }], policies: [{ ...FIRST, definition: SAFE }] }, []],
+  [{ policies: [FIRST, { ...SECOND, priority: TOKEN }] }, []],
+  [{ policies: [{ ...FIRST, definition: { 'max-length': 5, lease: TOKEN } }, SECOND] }, []],
+])('IN28: concludes nothing from a token in %j', ([sections, expected]) => {
+  expect(notes(sections)).toEqual(expected);
+});
+
+test.for<Sections>([
+  { queues: [{ name: 'other', rate_per_key: { messages: TOKEN } }, JOBS] },
+  { queues: [{ ...JOBS, rate_per_key: { messages: TOKEN } }] },
+  { queues: [{ name: 'other', type: TOKEN, max_priority: 5 }, JOBS] },
+  { super_streams: [{ name: 's', partitions: TOKEN }] },
+  { bindings: [{ source: 'x', destination: 'jobs', destination_type: TOKEN }] },
+  { policies: [FIRST, SECOND, { name: 'c', pattern: '^logs', definition: { 'max-age': TOKEN } }] },
+  { policies: [FIRST, SECOND, { name: 'c', pattern: '^logs', definition: { backoff: TOKEN } }] },
+])('IN28: an unrelated token in %j silences no note', (sections) => {
+  expect(notes({ queues: [JOBS], policies: [FIRST, SECOND], ...sections })).toEqual([
+    SHADOWED,
+    NO_BACKOFF,
+    DROPPED,
+  ]);
+});
+
+test('IN28: checks the other settings of an entry with a token', () => {
   const sections = {
     streams: [{ name: 's', max_age: '6m', deduplication: { cache_ttl: '1h', cache_size: TOKEN } }],
-    queues: [{ name: 'q', max_attempts: 5, backoff: { base: '1h', cap: TOKEN } }],
-    policies: [{ name: 'p', pattern: TOKEN, definition: { 'dead-letter-exchange': 'dead' } }],
+    queues: [{ name: 'q', backoff: { base: '1h', cap: TOKEN } }],
   };
 
   expect(notes(sections)).toEqual([expect.stringContaining('max_age 6m means')]);
