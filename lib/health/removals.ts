@@ -1,5 +1,6 @@
 /** Puts what a change would remove into words, for the command and the console (SPEC T36, T39, T52). */
 import type { Removal, Removals } from '../client/connect.ts';
+import { guideFieldNames } from '../core/queues/guide-names.ts';
 import { count, plural } from './units.ts';
 
 /** Keeps the lines on one screen, above the question that follows them. */
@@ -43,8 +44,7 @@ function subjectOf({ kind, name }: Pick<Removal, 'kind' | 'name'>): string {
 }
 
 function causeOf({ settings }: Pick<Removal, 'settings'>): string {
-  const names = settings.map((name) => (name === 'delivery_limit' ? 'max_attempts' : name));
-  return `(${names.join(', ')})`;
+  return `(${guideFieldNames(settings).join(', ')})`;
 }
 
 function removalNote(removal: Removal): string {

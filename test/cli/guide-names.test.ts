@@ -132,3 +132,15 @@ test('Q19: no time is claimed where a push target adds the waits, and a group ha
   expect(queueRetriesText({ delivery_limit: 4 }, true)).toBe('5 attempts');
   expect(groupRetriesText({})).toBe('4 attempts over about 35 seconds');
 });
+
+test('Q18: a preview names the route that is removed as it was written', async ({
+  varve: { run },
+}) => {
+  await run('queues create direct --max-attempts 3 --dead-letter-queue failed');
+  await run('queues create routed --max-attempts 3 --dead-letter-exchange failures');
+  const preview = async (queue, setting) =>
+    (await run(`queues update ${queue} --set ${setting}=null --dry-run`)).out;
+
+  expect(await preview('direct', 'dead_letter_queue')).toContain('(dead_letter_queue)');
+  expect(await preview('routed', 'dead_letter_exchange')).toContain('(dead_letter_exchange)');
+});

@@ -32,6 +32,17 @@ export function inGuideNames(settings: Fields): Fields {
   return Object.fromEntries(guideSettings(settings).map(({ name, value }) => [name, value]));
 }
 
+/** For the settings that a change tightens. An alias stands for its stored settings only if all of them are listed. */
+export function guideFieldNames(stored: readonly string[]): string[] {
+  const isWhole = (alias: string): boolean =>
+    Object.entries(ALIAS_OF).every(([name, one]) => one !== alias || stored.includes(name));
+  const names = stored.map((name) => {
+    const alias = ALIAS_OF[name];
+    return alias !== undefined && isWhole(alias) ? alias : name;
+  });
+  return [...new Set(names)];
+}
+
 /** True also if there is no route. */
 function isQueueRoute(settings: Fields): boolean {
   const exchange = settings['dead_letter_exchange'] ?? null;
