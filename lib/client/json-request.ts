@@ -1,6 +1,7 @@
 /** Sends a JSON request, and reports the warnings of its body and its response. */
+import { reportNamedWarnings } from './internal/named-warnings.ts';
 import { withoutSpelledUnits } from './internal/spelled-units.ts';
-import { warnOfNonFinite, withWarnings } from './options.ts';
+import { warnOfNonFinite } from './options.ts';
 import type { DeliveryTools } from './publish-delivery.ts';
 import type { ClientRequest } from './transport.ts';
 
@@ -21,7 +22,7 @@ export function jsonRequest(
   };
   return async (signal) => {
     const { bytes } = await transport.exchange({ ...request, ...content, signal });
-    withWarnings(withoutSpelledUnits(parseIfWarning(bytes), written), warn);
+    reportNamedWarnings(withoutSpelledUnits(parseIfWarning(bytes), written), request.path, warn);
     return bytes;
   };
 }

@@ -291,3 +291,29 @@ test('IN28 Q17: two stacks that share a queue and its target note each slip once
     expect.stringContaining('max_age 7m means'),
   ]);
 });
+
+test('T56: the client names the resource of a new warning, once', async ({ url }) => {
+  const { client, heard } = listening(url);
+  await client.queue('a/b').declare({ maxAttempts: 5 });
+  await client.stream('groups').declare({ maxAge: '6m' });
+  await client.stream('groups').group('g').create({ inactiveAfter: '6m' });
+  await client.policy('p').set({ pattern: '^x', definition: { 'max-age': '6m' } });
+  await client.definitions.apply({ queues: [{ name: 'c', expires: '6m' }] });
+
+  expect(heard.map((message) => message.slice(0, message.lastIndexOf(': ')))).toEqual([
+    'queue "a/b"',
+    'queue "a/b"',
+    'stream "groups"',
+    'stream "groups", group "g"',
+    'policy "p"',
+    'queues[0] ("c")',
+  ]);
+});
+
+test('T56: a command does not repeat a warning with the name of its resource', async ({ url }) => {
+  const { err } = await runCli('queues create q --max-attempts 5 --expires 6m --message-ttl 6min', {
+    env: { VARVE_URL: url },
+  });
+
+  expect(err.trim().split('\n')).toHaveLength(3);
+});

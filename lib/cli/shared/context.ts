@@ -198,8 +198,11 @@ export class Context {
         return response;
       },
       onWarning: (message) => {
-        // The client also reports some of a response's warnings.
-        if (!this.#warned.has(message)) this.warn(message);
+        // The client also reports some of a response's warnings, and can put the resource's name first.
+        const isRepeated =
+          this.#warned.has(message) ||
+          [...this.#warned].some((one) => message.endsWith(`": ${one}`));
+        if (!isRepeated) this.warn(message);
       },
       onRetry: ({ error, failures }) => {
         signal?.throwIfAborted();

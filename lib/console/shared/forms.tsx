@@ -176,8 +176,10 @@ async function withWarnings(
   const add = (event: Event) => warnings.add(`Warning: ${(event as CustomEvent<string>).detail}.`);
   events.addEventListener('warning', add);
   const confirmation = await run().finally(() => events.removeEventListener('warning', add));
-  for (const caution of accepted) warnings.delete(`${caution}.`);
-  return [confirmation, ...warnings].join(' ');
+  // The client can put the resource's name before a warning's text.
+  const endings = accepted.map((caution) => `${caution.replace(/^Warning/, '')}.`);
+  const others = [...warnings].filter((one) => !endings.some((ending) => one.endsWith(ending)));
+  return [confirmation, ...others].join(' ');
 }
 
 const ACCEPTED = 'cautions accepted';
