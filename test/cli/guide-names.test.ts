@@ -144,3 +144,22 @@ test('Q18: a preview names the route that is removed as it was written', async (
   expect(await preview('direct', 'dead_letter_queue')).toContain('(dead_letter_queue)');
   expect(await preview('routed', 'dead_letter_exchange')).toContain('(dead_letter_exchange)');
 });
+
+test('Q18: a sentence has one spelling, and no null', async ({ varve: { run } }) => {
+  await run('queues create plain');
+  const errorsOf = async (command) => (await run(`queues create ${command}`)).err;
+
+  expect(await errorsOf('jobs --max-attempts 5')).toContain(
+    'max_attempts is 5 and the queue has no dead_letter_queue',
+  );
+  expect(await errorsOf('plain --max-attempts 3')).toMatch(
+    /exists with no max_attempts, but the declaration has 3(?! \()/,
+  );
+  expect(await errorsOf('plain --dead-letter-queue failed')).toContain(
+    'exists with no dead_letter_queue, but the declaration has failed',
+  );
+  await run('queues update jobs --lease 1min');
+  expect(await errorsOf('jobs --lease 1min')).toContain(
+    'exists with max_attempts 5, but the declaration has none',
+  );
+});

@@ -175,8 +175,9 @@ export class Context {
   printWarning({ code, field, message }: Warning): void {
     const place = `${code} ${field}`;
     const kind = RECURRING_CODES.includes(code) ? message : place;
-    // The field of an import or a policy has a path, and no flag.
-    const text = /^dead_letter_/.test(field) ? withDeadLetterFlags(message) : message;
+    // The field of an import or a policy has a path, and no flag. A warning about retries names other settings too.
+    const hasFlags = /^dead_letter_/.test(field) && code !== 'dead_letters_dropped';
+    const text = hasFlags ? withDeadLetterFlags(message) : message;
     const isIgnored = this.#ignored.has(code) || this.#ignored.has(place);
     if (!isIgnored && !this.#warned.has(kind)) this.warn(`warning: ${text}`);
     this.#warned.add(kind).add(message);

@@ -60,7 +60,10 @@ export function aliasDifference(
   const isOfRoute = alias === 'dead_letter_queue';
   if (alias === undefined || (isOfRoute && ![actual, expected].every(isQueueRoute)))
     return undefined;
-  const valueIn = (settings: Fields): string => String(inGuideNames(settings)[alias] ?? null);
+  const present = inGuideNames(actual)[alias] ?? null;
+  const declared = inGuideNames(expected)[alias] ?? null;
+  if (present === null) return `no ${alias}, but the declaration has ${declared}`;
+  if (declared === null) return `${alias} ${present}, but the declaration has none`;
   const remark = isOfRoute ? '' : ' (delivery_limit is one less)';
-  return `${alias} ${valueIn(actual)}, not ${valueIn(expected)}${remark}`;
+  return `${alias} ${present}, not ${declared}${remark}`;
 }
