@@ -1,6 +1,7 @@
 /** Commands show settings under the names of the guide, and say how long retries last. */
 import { test as base, expect } from 'vitest';
 import { startServer } from '../../lib/cli/start-server.ts';
+import { aliasDifference, inGuideNames } from '../../lib/core/queues/guide-names.ts';
 import { groupRetriesText, queueRetriesText } from '../../lib/health/setting-text.ts';
 import { runCli } from '../support/cli.ts';
 
@@ -162,4 +163,26 @@ test('Q18: a sentence has one spelling, and no null', async ({ varve: { run } })
   expect(await errorsOf('jobs --lease 1min')).toContain(
     'exists with max_attempts 5, but the declaration has none',
   );
+});
+
+test.for([{ dead_letter_exchange: '' }, { dead_letter_routing_key: 'k' }])(
+  'Q18: %j is only half a route, and keeps its name',
+  (settings) => {
+    expect(inGuideNames(settings)).toEqual(settings);
+  },
+);
+
+test('Q18: a mismatch has no alias if either route goes through an exchange', () => {
+  const direct = { dead_letter_exchange: '', dead_letter_routing_key: 'failed' };
+  const routed = { ...direct, dead_letter_exchange: 'failures' };
+
+  for (const sides of [
+    { actual: direct, expected: routed },
+    { actual: routed, expected: direct },
+  ])
+    expect(aliasDifference('dead_letter_exchange', sides)).toBeUndefined();
+});
+
+test('Q19: with a base of 0, a push target still adds its own waits', () => {
+  expect(queueRetriesText({ delivery_limit: 4, backoff: { base: 0 } }, true)).toBe('5 attempts');
 });

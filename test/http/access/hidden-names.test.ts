@@ -108,3 +108,15 @@ test('A5: the pages of a binding list count only readable destinations', async (
     has_more: false,
   });
 });
+
+test('A5 Q18: a mismatch does not name a group’s hidden dead-letter queue', async () => {
+  const { json } = await setUp();
+  const line = 'PUT /v1/streams/own-s/groups/direct';
+  await json(ALL_SCOPES, line, { dead_letter_queue: 'secret-q' });
+  const errorFor = async (scope) =>
+    JSON.stringify(await json(scope, line, { dead_letter_queue: 'own-q' }));
+
+  expect(await errorFor(ALL_SCOPES)).toContain('dead_letter_queue secret-q, not own-q');
+  expect(await errorFor(OWN)).toContain('settings_mismatch');
+  expect(await errorFor(OWN)).not.toContain('secret');
+});
