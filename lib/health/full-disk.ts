@@ -98,7 +98,7 @@ function segmentRemedies(
   if (!oldest) return [];
   if (first && first.offset < oldest.end) {
     const text =
-      'No way here frees space by itself, so run varve status again afterwards, which then offers a trim';
+      'Once those messages are finished, run varve status again; only the trim that it then offers frees space';
     return [...(kept === 'held' ? [] : [{ text }]), ...removingRemedies({ name }, first)];
   }
   return [

@@ -6,7 +6,7 @@ import { optional } from './loading.ts';
 import { bytes, count, duration, plural } from './units.ts';
 
 export interface HeldResource {
-  /** Of a stream or a queue. */
+  /** The name of a stream or a queue. */
   readonly name: string;
   /** The owner of a partition. */
   readonly superStream?: string | undefined;

@@ -185,7 +185,7 @@ test('FD33: a full disk names what keeps the largest resources, below any excess
   expect(before).toMatch(
     /jobs stores 10 B; .*; message 0 awaits a retry.*varve queues retry jobs/s,
   );
-  expect(before).toMatch(/run varve status again afterwards.*queues discard jobs --offsets 0/s);
+  expect(before).toMatch(/run varve status again.*queues discard jobs --offsets 0/s);
   expect(before.match(/streams trim events --before \d+/g)).toEqual([
     'streams trim events --before 1',
   ]);

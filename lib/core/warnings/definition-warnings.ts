@@ -42,7 +42,7 @@ export interface EntryDifference {
   readonly after: Fields;
 }
 
-/** What is known of the place where the definitions are applied. */
+/** The known state of the service to which the definitions are applied. */
 export interface Deployed extends ExistingStreams {
   readonly exchanges: readonly { readonly name: string }[];
   /** The queues that have a push target besides those of the document. */
