@@ -481,6 +481,19 @@ function testFixture(fixture) {
     };
     expect([await keysAfter(0), await keysAfter(2), await keysAfter(23)]).toEqual(['', 'b', 'a']);
   });
+
+  if (format < 17) return;
+
+  test.each(['queues/failing', 'streams/tenant-events/groups/fair'])(
+    'serves the retries under the keys of %s when they are due',
+    async (path) => {
+      expect(await drain(path)).toEqual([]);
+      await api.clock.advance(HOUR_MS / 2);
+      expect(await drain(path)).toEqual(['a', 'a']);
+      await api.clock.advance(HOUR_MS);
+      expect(await drain(path)).toEqual(['b']);
+    },
+  );
 }
 
 test('FD22: a clone keeps its original and its bucket, and refuses that of the original', async () => {

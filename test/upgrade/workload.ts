@@ -427,6 +427,25 @@ async function writeKeyRates(call) {
   return ['queues/rated', 'streams/keyed/groups/rated'];
 }
 
+/** `a` fails, `b` is delayed, and `a` fails again. The last nack is still a note. */
+async function writeKeyRetries(call) {
+  const paths = ['queues/failing', 'streams/tenant-events/groups/fair'];
+  const messages = [...'aab'].map((key) => ({ key, text: key }));
+  await call('PUT streams/tenant-events');
+  for (const path of paths) await call(`PUT ${path}`, { fairness: 'key', backoff: { base: '1m' } });
+  for (const source of ['queues/failing', 'streams/tenant-events'])
+    await call(`POST ${source}/messages`, { messages });
+  for (const path of paths)
+    for (const delay of [undefined, '1h', undefined]) {
+      const {
+        claim,
+        messages: [{ key }],
+      } = await call(`POST ${path}/receive`, { max: 1 });
+      await call(`POST ${path}/nack`, { claim, delay, reason: `${key} is down` });
+    }
+  return [...paths, ...paths.map((path) => `${path}/errors?waiting=true`)];
+}
+
 async function writeSuperStreamExchange(call) {
   await call('PUT super-streams/routed', { partitions: 2 });
   await call('POST exchanges/routed/messages', { messages: [{ text: 'a', routing_key: '1' }] });
@@ -508,4 +527,5 @@ export const FEATURES = [
     ...(await writeStreamClientMessage(call)),
   ],
   writeKeyRates,
+  writeKeyRetries,
 ];

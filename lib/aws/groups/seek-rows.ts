@@ -4,6 +4,8 @@
  * read are skipped, so a slow process cannot damage newer state.
  */
 
+import type { RetryKey } from '../../core/fairness/lines.ts';
+import { retryKeysIn } from '../../core/fairness/retry-keys.ts';
 import {
   type DeliveryRow,
   isLineRow,
@@ -12,15 +14,14 @@ import {
 } from '../../core/groups/delivery-row.ts';
 import type { GroupId } from '../../core/groups/group.ts';
 import { endOfRuns } from '../../core/groups/offset-runs.ts';
-import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
-import { planCut } from '../../core/groups/row-moves.ts';
+import { PARKED_PAGE } from '../../core/groups/parked-page.ts';
+import { planCut, rowsBelow } from '../../core/groups/row-moves.ts';
 import { StoreError } from '../../ports/store-error.ts';
-import { numberValue } from '../shared/attribute.ts';
 import { hotKey } from '../shared/table-key.ts';
 import type { TableContext } from '../shared/transaction-visibility.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
 import { isAbsent } from './group-step.ts';
-import { totalsUpdate } from './group-update.ts';
+import { seekEndUpdate, totalsUpdate } from './group-update.ts';
 import type { HotGroup } from './hot-item.ts';
 import { loadRows, rowSteps } from './row-item.ts';
 
@@ -33,24 +34,18 @@ export async function endSeek(context: TableContext, { groupId, state }: HotGrou
   const { epoch, seeking } = state;
   if (seeking === undefined) return;
   const cut = { ...context, groupId, epoch, target: seeking };
-  for (let passes = 0; !(await cutRows(cut)); passes++) {
-    if (passes < PASSES_MAX) continue;
-    throw new StoreError(
-      `concurrent updates interrupted the seek ${PASSES_MAX} times; retry the request`,
-      {
-        kind: 'unavailable',
-        sideEffects: 'possible',
-      },
+  for (let passes = 0; passes <= PASSES_MAX; passes++) {
+    const retryKeys = await cutRows(cut);
+    if (retryKeys === undefined) continue;
+    await table.update(
+      seekEndUpdate(hotKey(groupId), { state, target: seeking, retryKeys }),
+      'versioned',
     );
+    return;
   }
-  await table.update(
-    {
-      key: hotKey(groupId),
-      update: 'SET #n = :target REMOVE #q',
-      condition: '#e = :epoch AND #q = :target',
-      values: { ':epoch': numberValue(epoch), ':target': numberValue(seeking) },
-    },
-    'versioned',
+  throw new StoreError(
+    `concurrent updates interrupted the seek ${PASSES_MAX} times; retry the request`,
+    { kind: 'unavailable', sideEffects: 'possible' },
   );
 }
 
@@ -60,31 +55,39 @@ interface Cut extends TableContext {
   readonly target: number;
 }
 
-/** Returns false if a row changed concurrently. Dead rows go first, so a concurrently redriven row is still found. */
-async function cutRows(cut: Cut): Promise<boolean> {
+/**
+ * Returns the keys that still have retries under them, or undefined if a row changed concurrently. Dead rows go first, so
+ * a concurrently redriven row is still found.
+ */
+async function cutRows(cut: Cut): Promise<readonly RetryKey[] | undefined> {
   let isComplete = true;
+  let retryKeys: readonly RetryKey[] = [];
   for (const kind of ['dead', 'parked', 'open'] as const)
-    isComplete = (await cutClass(cut, kind)) && isComplete;
-  return isComplete;
+    for await (const rows of pagesOf(cut, kind)) {
+      isComplete = (await cutRead(cut, rows)) && isComplete;
+      retryKeys = retryKeysIn(rowsBelow(rows, cut.target), retryKeys);
+    }
+  return isComplete ? retryKeys : undefined;
 }
 
-async function cutClass(cut: Cut, kind: RowClass): Promise<boolean> {
-  let [from, isComplete] = [0, true];
-  for (;;) {
+async function* pagesOf(cut: Cut, kind: RowClass): AsyncGenerator<readonly DeliveryRow[]> {
+  for (let from = 0; ; ) {
     const rows = await loadRows(cut, cut.groupId, { kind, from, limit: ROWS_PER_READ });
-    const left = rows.filter(
-      (row) => row.epoch < cut.epoch && (endOfRuns(row.runs) > cut.target || isLineRow(row)),
-    );
-    for (let at = 0; at < left.length; at += PARKED_PAGE) {
-      // On a conflict another instance is ahead, so the rest of this page is stale too.
-      if (await cutPage(cut, left.slice(at, at + PARKED_PAGE))) continue;
-      isComplete = false;
-      break;
-    }
+    yield rows;
     const last = rows.at(-1);
-    if (last === undefined || rows.length < ROWS_PER_READ) return isComplete;
+    if (last === undefined || rows.length < ROWS_PER_READ) return;
     from = rowOffset(last) + 1;
   }
+}
+
+/** Returns false on a conflict. Another instance is then ahead, so the other rows of this read are stale too. */
+async function cutRead(cut: Cut, rows: readonly DeliveryRow[]): Promise<boolean> {
+  const left = rows.filter(
+    (row) => row.epoch < cut.epoch && (endOfRuns(row.runs) > cut.target || isLineRow(row)),
+  );
+  for (let at = 0; at < left.length; at += PARKED_PAGE)
+    if (!(await cutPage(cut, left.slice(at, at + PARKED_PAGE)))) return false;
+  return true;
 }
 
 /** One transaction with the totals. Returns false on a conflict. */

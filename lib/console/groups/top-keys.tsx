@@ -1,4 +1,4 @@
-/** The keys of a fair queue or group with the most messages waiting and in flight. */
+/** The keys of a fair queue or group with the most messages waiting, in flight and retrying. */
 import type { VNode } from 'preact';
 import type { GroupInfo, KeyLoad } from '../../client/connect.ts';
 import { count } from '../../health/units.ts';
@@ -31,6 +31,7 @@ export function TopKeys({ keys, settings }: TopKeysProps): VNode {
           ['Key', ({ key }) => key ?? <span class="muted">no key</span>, 'preview'],
           ['Waiting', ({ waiting }) => count(waiting), 'number'],
           ['In flight', ({ inflight }) => count(inflight), 'number'],
+          ['Retrying', ({ retrying = 0 }) => count(retrying), 'number'],
           ...(hasRate ? [READY_COLUMN] : []),
         ]}
       />

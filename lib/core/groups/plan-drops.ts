@@ -2,12 +2,19 @@
  * Accounts for messages that retention removed, or that storage lost, before a group had finished them (SPEC T10, S19).
  * The write that makes the group forget them also counts them, so each is counted once.
  */
+
 import { EMPTY_OUTBOX } from '../dead-letters/outbox.ts';
 import { withParkedCounts } from '../fairness/group-lines.ts';
 import { offset } from '../log/ids.ts';
 import type { Gap } from '../log/position.ts';
 import { type DeliveryRow, rowOffset, runsOfRows } from './delivery-row.ts';
-import { type ClaimChange, type Drop, type GroupChange, planWhatFits } from './group-change.ts';
+import {
+  type ClaimChange,
+  type Drop,
+  type GroupChange,
+  nextVersionOf,
+  planWhatFits,
+} from './group-change.ts';
 import { type Claim, isExpired } from './group-state.ts';
 import {
   allViews,
@@ -46,16 +53,13 @@ export function withDrop(
     { reason: 'retention', runs: removed },
     { reason: 'lost', runs: without(runs, removed) },
   ];
-  const { epoch, version } = view.state;
   const outbox = change.structure?.outbox ?? view.state.outbox ?? EMPTY_OUTBOX;
   return {
     ...change,
     drops: drops.filter((drop) => drop.runs.length > 0),
     structure: {
       // Records no use, because a description can cause this write (SPEC T8).
-      epoch,
-      version,
-      nextVersion: version + 1,
+      ...nextVersionOf(view.state),
       ...change.structure,
       outbox: { ...outbox, dropped: outbox.dropped + countOf(runs) },
     },

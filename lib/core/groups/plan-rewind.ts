@@ -5,6 +5,7 @@
  */
 
 import { type Outbox, plannedRuns, runsOfPlan } from '../dead-letters/outbox.ts';
+import { retryKeysIn, retryKeysOf, withRetryKeys } from '../fairness/retry-keys.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import { EMPTY_INDEX } from '../queues/queue-state.ts';
 import { type DeliveryRow, isLineRow, rowOffset, runsOfRows } from './delivery-row.ts';
@@ -27,7 +28,7 @@ import {
   unionOf,
   without,
 } from './offset-runs.ts';
-import { planCut } from './row-moves.ts';
+import { planCut, rowsBelow } from './row-moves.ts';
 
 export interface RestoredGroup {
   readonly state: GroupState;
@@ -43,6 +44,14 @@ function totalsAgree(state: GroupState, rows: readonly DeliveryRow[]): boolean {
   const counted = totalsOf(rows);
   const fields = Object.keys(counted) as (keyof RowTotals)[];
   return state.needsRecount ?? fields.every((field) => state.totals[field] === counted[field]);
+}
+
+/** A retry that the root does not list in time would never be unparked. */
+function keyTimesAgree(state: GroupState, rows: readonly DeliveryRow[]): boolean {
+  const listed = new Map(retryKeysOf(state).map(({ hash, dueMs }) => [hash, dueMs]));
+  return retryKeysIn(rows).every(
+    ({ hash, dueMs }) => (listed.get(hash) ?? Number.POSITIVE_INFINITY) <= dueMs,
+  );
 }
 
 /** Undefined if the records agree. */
@@ -66,6 +75,7 @@ export function rewindOffset(group: RestoredGroup): Offset | undefined {
     misplaced.length === 0 &&
     state.claimed <= next &&
     totalsAgree(state, rows) &&
+    keyTimesAgree(state, rows) &&
     !usesLanes(group) &&
     !mayHideLoss(group, unionOf(runsOfRows(rows), fresh));
   if (isSound) return undefined;
@@ -127,9 +137,11 @@ export function planRewind(
   const { lanes: _lanes, seeking: _seeking, needsRecount: _recount, ...kept } = state;
   const { epoch, queue, outbox, deferredFrom = from } = state;
   // Below `first` there is nothing to keep.
-  const changes = planCut(rows, from > first ? from : 0);
+  const target = from > first ? from : 0;
+  const changes = planCut(rows, target);
+  const listed = withRetryKeys(kept, retryKeysIn(rowsBelow(rows, target)));
   const rewound = {
-    ...stateAfterSeek(kept, from, totalsAfter(totalsOf(rows), changes)),
+    ...stateAfterSeek(listed, from, totalsAfter(totalsOf(rows), changes)),
     epoch,
     ...(deferredFrom < from && { deferredFrom }),
     ...(queue && { queue: { ...queue, ...EMPTY_INDEX } }),

@@ -73,12 +73,14 @@ function mergeEqual(rows: readonly DeliveryRow[]): readonly DeliveryRow[] {
 
 /** Removes the messages at or above a seek's target, and all that wait in lines (SPEC S12). The remainders keep their epoch. */
 export function planCut(rows: readonly DeliveryRow[], target: number): readonly RowChange[] {
-  return rowChanges(
-    rows,
-    rows.flatMap((row) =>
-      isLineRow(row) || rowOffset(row) >= target
-        ? []
-        : (withRuns(row, belowOffset(row.runs, target)) ?? []),
-    ),
+  return rowChanges(rows, rowsBelow(rows, target));
+}
+
+/** What {@link planCut} leaves. */
+export function rowsBelow(rows: readonly DeliveryRow[], target: number): readonly DeliveryRow[] {
+  return rows.flatMap((row) =>
+    isLineRow(row) || rowOffset(row) >= target
+      ? []
+      : (withRuns(row, belowOffset(row.runs, target)) ?? []),
   );
 }

@@ -3,7 +3,7 @@ import { runsOfPlan } from '../../core/dead-letters/outbox.ts';
 import { runsOfRows } from '../../core/groups/delivery-row.ts';
 import { FOLLOW_UP_MS } from '../../core/groups/next-check.ts';
 import { countOf, type OffsetRuns } from '../../core/groups/offset-runs.ts';
-import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
+import { PARKED_PAGE } from '../../core/groups/parked-page.ts';
 import { ignoreCorrupt, StoreError } from '../../ports/store-error.ts';
 import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';

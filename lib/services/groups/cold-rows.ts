@@ -28,9 +28,9 @@ import {
   fromOffset,
   type OffsetRuns,
 } from '../../core/groups/offset-runs.ts';
+import { PARKED_PAGE } from '../../core/groups/parked-page.ts';
 import { planDrops, withStoredGap } from '../../core/groups/plan-drops.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
-import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import { planMoves, type RowMove } from '../../core/groups/row-moves.ts';
 import type { Offset } from '../../core/log/ids.ts';
 import type { RowQuery } from '../../ports/groups.ts';

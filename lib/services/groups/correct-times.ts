@@ -43,8 +43,12 @@ async function* corrections(
   yield* planMovedLeases(state, step);
   for (const [index, lane] of state.lanes ? await groups.lanes(entry, lanesInUse(state)) : [])
     yield* planMovedLeases(lane.state, step).map((change) => inLane(index, change));
+  let latest = state;
   for (const kind of ['parked', 'open'] as const)
-    for await (const rows of rowPages(groups, entry, { kind, from: 0, limit: ROWS_PER_PAGE }))
-      yield* planMovedRows(rows, step);
-  yield planStepEnd(state, step);
+    for await (const rows of rowPages(groups, entry, { kind, from: 0, limit: ROWS_PER_PAGE })) {
+      const planned = planMovedRows(latest, rows, step);
+      yield* planned.changes;
+      latest = planned.state;
+    }
+  yield planStepEnd(latest, step);
 }

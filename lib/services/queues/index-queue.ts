@@ -16,7 +16,7 @@ import {
   takeLowest,
   unionOfAll,
 } from '../../core/groups/offset-runs.ts';
-import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
+import { PARKED_PAGE } from '../../core/groups/parked-page.ts';
 import { offset } from '../../core/log/ids.ts';
 import { leadingDue, leadingNotDue, withHints } from '../../core/queues/expiry-hints.ts';
 import {

@@ -1,8 +1,8 @@
 /** Loads the waiting messages that the estimate for a queue needs. It does not sweep the queue, or count as a use of it. */
 import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
 import { expiredClaims, viewAfter } from '../../core/groups/group-view.ts';
+import { PARKED_PAGE } from '../../core/groups/parked-page.ts';
 import { expireClaims } from '../../core/groups/plan-maintenance.ts';
-import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { QueueDefinition } from '../../core/log/settings.ts';
 import { queueView, readyCount } from '../../core/queues/plan-sweep.ts';

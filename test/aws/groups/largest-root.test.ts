@@ -1,22 +1,26 @@
 /** The root of a group under a rate per key, with every ceiling reached at once and offsets that encode badly. */
+
 import { expect, test } from 'vitest';
-import { encodeNewHot } from '../../../lib/aws/groups/hot-item.ts';
+import { encodeNewHot, NOTE_PREFIX } from '../../../lib/aws/groups/hot-item.ts';
 import { bytesValue } from '../../../lib/aws/shared/attribute.ts';
 import { ACTIVE_KEYS_MAX } from '../../../lib/core/fairness/key-rate.ts';
 import { frontRunsOf } from '../../../lib/core/fairness/line-rows.ts';
+import { RETRY_PAGE, setAsideKeysMax } from '../../../lib/core/fairness/plan-key-retries.ts';
 import { GAPS_MAX } from '../../../lib/core/fairness/plan-scan.ts';
+import { NOTES_MAX } from '../../../lib/core/fairness/retry-keys.ts';
 import {
   linesMaxOf,
   RATED_IN_FLIGHT_MAX,
   retriesMaxOf,
 } from '../../../lib/core/fairness/standings.ts';
+import { ROW_CHANGES_MAX } from '../../../lib/core/groups/group-change.ts';
 import {
   IN_FLIGHT_RUNS_MAX,
   MEMBERS_MAX,
   newGroupState,
   SETTLED_MAX,
 } from '../../../lib/core/groups/group-state.ts';
-import { encodeKeyTimes, encodeTurns } from '../../../lib/format/stored-turns.ts';
+import { encodeKeyTimes, encodeRetryKeys, encodeTurns } from '../../../lib/format/stored-turns.ts';
 import { itemBytes } from '../../simulation/expressions/item-size.ts';
 import { ITEM_BYTES_MAX } from '../../simulation/expressions/plan-write.ts';
 import { START_MS } from '../../support/api.ts';
@@ -44,8 +48,11 @@ function largestRoot() {
     runs: runsOf(2 * frontRunsOf(at + 1), at, linesMax),
     parked: { from: FIRST, count: 1_000_000 },
   }));
+  // A key's own rows add at most one run each to its line, once as many shared ones take part.
+  const ownRows = times(setAsideKeysMax(), (at) => Math.ceil(RETRY_PAGE / (at + 1)));
+  const retrying = ownRows.map((rows, at) => ({ runs: runsOf(rows, at) }));
   const others = times(inFlight + retriesMaxOf(RATED), (at) => ({ runs: runsOf(1, at) }));
-  const lines = [...waiting, ...others].map((line, at) => ({
+  const lines = [...waiting, ...retrying, ...others].map((line, at) => ({
     ...line,
     hash: hashOf(at),
     sizeClass: 20,
@@ -75,7 +82,25 @@ function largestRoot() {
   };
   const paused = times(ACTIVE_KEYS_MAX + linesMax, (at) => [hashOf(at), START_MS + AHEAD_MS]);
   const keyTimes = { rateHash: hashOf(0), clockMs: START_MS, times: new Map(paused) };
+  const retryKeys = (count: number) =>
+    bytesValue(
+      encodeRetryKeys(
+        times(count, (at) => ({
+          hash: hashOf(at),
+          count: 1_000_000,
+          dueMs: START_MS,
+          sample: FIRST,
+        })),
+      ),
+    );
+  // A parked row is two items of a write.
+  const notes = times(NOTES_MAX, (at) => [
+    `${NOTE_PREFIX}${at}`.padEnd(17, 'f'),
+    retryKeys(ROW_CHANGES_MAX / 2),
+  ]);
   return {
+    ...Object.fromEntries(notes),
+    ir: retryKeys(setAsideKeysMax()),
     ...encodeNewHot({ k: `H${HASH}${HASH}`, s: 'h' }, state, 1),
     i: bytesValue(encodeTurns({ scanMs: START_MS, lines })),
     it: bytesValue(encodeKeyTimes(keyTimes)),

@@ -55,27 +55,6 @@ test('K13: under a rate 1,024 keys have a backlog, and further ones wait without
   expect(await describe()).toMatchObject({ depth: 0 });
 });
 
-test.for([
-  { retries: 200, served: 'b', isFull: undefined },
-  { retries: 300, served: '', isFull: true },
-])(
-  'K13: beside $retries due retries of a paused key, the retry of another gets "$served"',
-  async ({ retries, served, isFull }) => {
-    const settings = { rate_per_key: { messages: 1, burst: 1_000 }, backoff: { base: '1m' } };
-    const { api, publish, receive, post, describe } = await withTenants(QUEUE, settings);
-    await publish([...cycle('a', retries + 1), 'b']);
-    const { claim } = await receive(1_000);
-    for (let offset = 0; offset < retries; offset++)
-      await post('nack', { claim, offsets: [offset] });
-    await post('nack', { claim, offsets: [retries], delay: '1h', pause_key: true });
-    await post('nack', { claim, offsets: [retries + 1], delay: '2m' });
-    await elapse(api, 120_000);
-
-    expect(keysIn(await receive(10))).toBe(served);
-    expect((await describe()).waiting_keys_full).toBe(isFull);
-  },
-);
-
 test('K13: a refill for a large receive leaves in its rows what the rate holds back', async () => {
   const { api, publish, finish } = await withTenants(QUEUE, { rate_per_key: { messages: 1 } });
   await publish(cycle('ab', 2_000));

@@ -172,7 +172,7 @@ describe.each([
     const { top_keys: keys } = await describe();
 
     expect(keys.filter(({ ready_at }) => ready_at)).toEqual([
-      { key: 'p', waiting: 1, inflight: 0, ready_at: resumeMs },
+      { key: 'p', waiting: 1, inflight: 0, retrying: 1, ready_at: resumeMs },
     ]);
   });
 
@@ -190,7 +190,7 @@ describe.each([
     await elapse(api, 1_000);
 
     expect((await describe()).top_keys).toEqual([
-      { key: 'p', waiting: 0, inflight: 0, ready_at: api.clock.nowMs() + 3_598_000 },
+      { key: 'p', waiting: 0, inflight: 0, retrying: 1, ready_at: api.clock.nowMs() + 3_598_000 },
     ]);
   });
 

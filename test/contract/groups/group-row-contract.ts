@@ -56,6 +56,7 @@ export function describeRows({ ports, restart }: Subject): void {
       dead: 2_000,
       wideRows: 1,
       inLines: 0,
+      underKeys: 0,
       retrying: 0,
     });
     const totals = {
@@ -66,6 +67,7 @@ export function describeRows({ ports, restart }: Subject): void {
       dead: 3,
       wideRows: 4,
       inLines: 0,
+      underKeys: 0,
     };
     expect(await change(key, { recount: { epoch: 1, rowsVersion: 1, totals } })).toEqual(REFUSED);
     expect(await change(key, { recount: { epoch: 1, rowsVersion: 2, totals } })).toMatchObject({
@@ -183,7 +185,16 @@ export function describeSeeks({ ports, restart }: Subject): void {
       epoch: 2,
       version: 3,
       rowsVersion: 1,
-      totals: { openRows: 2, open: 3, parked: 0, retrying: 0, dead: 1, wideRows: 0, inLines: 0 },
+      totals: {
+        openRows: 2,
+        open: 3,
+        parked: 0,
+        retrying: 0,
+        dead: 1,
+        wideRows: 0,
+        inLines: 0,
+        underKeys: 0,
+      },
       claimed: 10,
       members: [memberOf(1)],
       claims: new Map(),

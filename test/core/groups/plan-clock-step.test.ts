@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { newGroupState } from '../../../lib/core/groups/group-state.ts';
 import {
   planMovedLeases,
   planMovedRows,
@@ -40,7 +41,7 @@ test.for([
 ])('CL4: %s', ([, fields, own, dueMs]) => {
   const before = rowOf([0], fields);
   const step = { ...STEP, settings: { ...STEP.settings, ...own } };
-  expect(planMovedRows([before], step)).toEqual(
+  expect(planMovedRows(newGroupState(0, USED_MS), [before], step).changes).toEqual(
     dueMs ? [{ rows: [{ before, after: { ...before, dueMs } }] }] : [],
   );
 });

@@ -35,7 +35,16 @@ const minimal = {
   claims: new Map(),
   settled: new Map(),
   usedMs: 4_000,
-  totals: { openRows: 0, open: 0, parked: 0, retrying: 0, dead: 0, wideRows: 0, inLines: 0 },
+  totals: {
+    openRows: 0,
+    open: 0,
+    parked: 0,
+    retrying: 0,
+    dead: 0,
+    wideRows: 0,
+    inLines: 0,
+    underKeys: 0,
+  },
   needsRecount: true,
 };
 const full = {
@@ -95,7 +104,16 @@ test('the fields of format 6 have fixed keys', async () => {
     drainUntilMs: 7,
     divertedUntilMs: 8,
     deferredFrom: 9,
-    totals: { openRows: 1, parked: 2, dead: 3, wideRows: 4, inLines: 0, open: 5, retrying: 0 },
+    totals: {
+      openRows: 1,
+      parked: 2,
+      dead: 3,
+      wideRows: 4,
+      inLines: 0,
+      underKeys: 0,
+      open: 5,
+      retrying: 0,
+    },
     queue: {
       key: 'bt9',
       indexed: 1,

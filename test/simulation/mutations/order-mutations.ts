@@ -25,8 +25,8 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: 'lib/core/groups/plan-settlement.ts',
-        find: '(isVersioned || pause) && {',
-        replace: 'pause && {',
+        find: 'isVersioned || pause ||',
+        replace: 'pause ||',
       },
     ],
   },
