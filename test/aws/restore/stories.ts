@@ -73,6 +73,10 @@ export const STORIES = {
     given: queue({ fairness: 'key' }, 600, keyed),
     during: work(QUEUE, 150, 'ack', 'ack'),
   },
+  'retries under keys': {
+    given: group({ fairness: 'key' }, 2, keyed),
+    during: [...work(GROUP, 1, 'nack', 'nack'), ...work(GROUP, 2, 'ack')],
+  },
   priorities: {
     given: queue({ max_priority: 3 }, 30, (n) => ({ properties: { priority: n % 3 } })),
     during: work(QUEUE, 4, 'ack', 'nack'),

@@ -1,6 +1,13 @@
 /** Retries that are parked under their key. */
+
 import { describe, expect, test } from 'vitest';
+import { setAsideKeysMax } from '../../../lib/core/fairness/plan-key-retries.ts';
+import { NOTES_MAX, RETRY_KEYS_MAX } from '../../../lib/core/fairness/retry-keys.ts';
+import { retriesMaxOf } from '../../../lib/core/fairness/standings.ts';
+import { PARKED_PAGE } from '../../../lib/core/groups/parked-page.ts';
+import { queueReference, readGroup } from '../../../lib/services/groups/load-group.ts';
 import { fileInProcess } from '../../support/api-test.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 import { cycle, distinct, FAIR, keysIn, withTenants } from '../../support/groups/tenant-steps.ts';
 import { elapse, ok, withBackOff } from '../../support/queues/queue-steps.ts';
 
@@ -11,6 +18,7 @@ const layoutOf = (version) => ({
   writable: async (needed) => needed <= version,
   state: async () => ({ version, writable: version }),
 });
+const HOUR_MS = 3_600_000;
 
 /** Each message has failed once, in a nack of its own. */
 async function withFailed(source, keys, { settings = FAIR, layout = 14 } = {}) {
@@ -29,14 +37,41 @@ async function withFailed(source, keys, { settings = FAIR, layout = 14 } = {}) {
       all.push(...got.messages);
     return all.sort((a, b) => a.offset - b.offset).map(({ attempt = 1 }) => attempt);
   }
+  const reference =
+    source.kind === 'queue' ? queueReference('jobs') : { stream: 'jobs', group: 'g' };
+  const state = async () => (await readGroup(api.components, reference)).state;
   await publish(keys);
   await failAll();
-  return { ...tenants, failAll, attempts };
+  return { ...tenants, failAll, attempts, state };
 }
 
-const SOURCES = ['embedded', 'aws'].flatMap((store) =>
-  ['queue', 'group'].map((kind) => ({ store, kind })),
-);
+/** The most notes that the root has after any later write. */
+function watchNotes({ api, state }) {
+  const { groups } = api.components;
+  const { change } = groups;
+  const seen = { notes: 0, writes: 0 };
+  groups.change = async (...given) => {
+    const outcome = await change(...given);
+    seen.notes = Math.max(seen.notes, (await state()).retryNotes?.size ?? 0);
+    seen.writes++;
+    return outcome;
+  };
+  return seen;
+}
+
+const SOURCES = [
+  { store: 'embedded', kind: 'queue' },
+  { store: 'aws', kind: 'group' },
+  ...(IS_FULL
+    ? [
+        { store: 'embedded', kind: 'group' },
+        { store: 'aws', kind: 'queue' },
+      ]
+    : []),
+];
+const FAST_RATE = { messages: 1_000, burst: 1_000 };
+/** Their rows take more writes than the root has notes. */
+const MANY = 800;
 const TWO = [...cycle('a', 70), ...'bbb'];
 
 describe.for(SOURCES)('a $kind on the $store store', (source) => {
@@ -46,6 +81,105 @@ describe.for(SOURCES)('a $kind on the $store store', (source) => {
     await elapse(api, 60_000);
     expect((await turns(6)).replaceAll('a', '')).toBe('bbb');
     expect(await attempts()).toEqual(cycle([2], 67));
+  });
+
+  test.for([
+    { settings: { max_in_flight_per_key: 4 }, retries: 36 },
+    { settings: { max_in_flight_per_key: 4, rate_per_key: FAST_RATE }, retries: 300 },
+  ])(
+    'K16: beside $retries due retries of a key at its limit, another key gets its retry',
+    async ({ settings, retries }) => {
+      const { api, change, publish, receive, post, describe } = await withFailed(
+        source,
+        cycle('a', retries),
+      );
+      await change(settings);
+      await elapse(api, 60_000);
+      for (let held = 0; held < 4; held++) expect(keysIn(await receive())).toBe('a');
+      await publish('b');
+      await post('nack', { claim: (await receive()).claim, delay: '2s' });
+      await elapse(api, 1_999);
+      expect(keysIn(await receive(10))).toBe('');
+      await elapse(api, 1);
+
+      expect(keysIn(await receive(10))).toBe('b');
+      expect(await describe()).not.toHaveProperty('waiting_keys_full');
+    },
+  );
+
+  test('K16: a paused key delays no other retry, and its own wait without a write', async () => {
+    const failed = await withFailed(source, [...cycle('a', 300), 'b'], {
+      settings: { rate_per_key: FAST_RATE },
+    });
+    const { api, publish, receive, post, turns, state, attempts } = failed;
+    await publish('a');
+    await post('nack', { claim: (await receive()).claim, delay: '1h', pause_key: true });
+    await elapse(api, 60_000);
+    expect(await turns(2)).toBe('b');
+    const { rowsVersion } = await state();
+    await elapse(api, HOUR_MS / 2);
+
+    expect([await turns(2), (await state()).rowsVersion]).toEqual(['', rowsVersion]);
+    await elapse(api, HOUR_MS);
+    expect((await attempts()).filter((attempt) => attempt === 2)).toHaveLength(300);
+  });
+
+  test('K16: before layout 14, the root and the rows have nothing new', async () => {
+    const { api, state, attempts } = await withFailed(source, TWO, { layout: 13 });
+    const stored = await state();
+
+    expect([stored.totals.underKeys, stored.retryKeys, stored.retryNotes]).toEqual([
+      0,
+      undefined,
+      undefined,
+    ]);
+    await elapse(api, 60_000);
+    expect(await attempts()).toEqual(cycle([2], 73));
+  });
+
+  test('K16 K17: keys that cannot run keep a bounded number of rows open', async () => {
+    const settings = { rate_per_key: { messages: 1, per: '1D' } };
+    const { api, publish, failAll, state, attempts } = await withFailed(source, [], { settings });
+    const keys = distinct(8 * RETRY_KEYS_MAX);
+    while (keys.length > 0) {
+      await publish(keys.splice(0, RETRY_KEYS_MAX));
+      await failAll();
+      await elapse(api, 60_000);
+      await failAll();
+    }
+
+    // Each has one row, and the shared line unparks a page while it is below its limit.
+    const sharedMax = retriesMaxOf({ settings: { ratePerKey: {} } }) / 2 + PARKED_PAGE;
+    expect((await state()).totals.openRows).toBeLessThanOrEqual(setAsideKeysMax() + sharedMax);
+    await elapse(api, 24 * HOUR_MS);
+    expect(await attempts()).toEqual(cycle([2], 8 * RETRY_KEYS_MAX));
+  });
+
+  test('K19: nacks and a retry leave few notes', async () => {
+    const failed = await withFailed(source, []);
+    const seen = watchNotes(failed);
+    await failed.publish(cycle('ab', MANY));
+    await failed.failAll();
+    expect(seen.notes).toBe(NOTES_MAX);
+    let cursor: string | undefined;
+    do ({ cursor } = await withBackOff(failed.api, failed.post('retry', { cursor })));
+    while (cursor);
+
+    expect(seen.notes).toBe(NOTES_MAX);
+    expect(await failed.attempts()).toEqual(cycle([2], MANY));
+  });
+
+  test('K19 CL4: after a step back of the clock, they keep their waits and leave few notes', async () => {
+    const failed = await withFailed(source, cycle('ab', MANY));
+    const { api, receive, attempts } = failed;
+    const seen = watchNotes(failed);
+    api.clock.set(api.clock.nowMs() - 10 * HOUR_MS);
+    expect(keysIn(await receive())).toBe('');
+
+    expect(seen.writes).toBeGreaterThan(NOTES_MAX);
+    expect(seen.notes).toBeLessThanOrEqual(NOTES_MAX);
+    await elapse(api, 60_000);
+    expect(await attempts()).toEqual(cycle([2], MANY));
   });
 
   test('K9 K19: the description and the errors count the waiting retries', async () => {
@@ -130,6 +264,28 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     await post('purge');
     await elapse(api, 60_000);
     expect([await attempts(), (await describe()).top_keys]).toEqual([[], []]);
+  });
+
+  test('K19: a seek leaves exact counts', async () => {
+    const { post, describe } = await withFailed(group, [...cycle('ab', 80), 'c']);
+    await post('seek', { from: 41 });
+
+    expect((await describe()).top_keys).toMatchObject([
+      { key: 'a', retrying: 21 },
+      { key: 'b', retrying: 20 },
+    ]);
+  });
+
+  test('K19: dropping what a trim removed leaves few notes', async () => {
+    const failed = await withFailed(group, cycle('ab', MANY));
+    const seen = watchNotes(failed);
+    await ok(failed.api, `POST ${failed.source}/trim`, { before: MANY - 2 });
+
+    expect(await failed.describe()).toMatchObject({ dropped: MANY - 2 });
+    await elapse(failed.api, 60_000);
+    await failed.receive();
+    expect(seen.writes).toBeGreaterThan(NOTES_MAX);
+    expect(seen.notes).toBeLessThanOrEqual(NOTES_MAX);
   });
 
   test('K16 S12: a seek keeps those below its target, and a trim drops them', async () => {
