@@ -20,7 +20,6 @@ const CASES = {
 const QUICK = [
   'retries of a queue',
   'a partial ack of retries',
-  'retries under keys',
   'delayed keys',
   'values of an exchange',
   'declareQueue',

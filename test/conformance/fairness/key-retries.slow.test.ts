@@ -9,22 +9,26 @@ import { queueReference, readGroup } from '../../../lib/services/groups/load-gro
 import { fileInProcess } from '../../support/api-test.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { cycle, distinct, FAIR, keysIn, withTenants } from '../../support/groups/tenant-steps.ts';
-import { elapse, ok, withBackOff } from '../../support/queues/queue-steps.ts';
+import { elapse, ok, restartServices, withBackOff } from '../../support/queues/queue-steps.ts';
 
 fileInProcess('the layout of its API');
 
 const RETRIED = { max_attempts: 3, backoff: { base: '1m', factor: 1 } };
-const layoutOf = (version) => ({
-  writable: async (needed) => needed <= version,
-  state: async () => ({ version, writable: version }),
-});
 const HOUR_MS = 3_600_000;
+
+function setLayout(api, version: number): void {
+  api.components.layout = {
+    writable: async (needed) => needed <= version,
+    state: async () => ({ version, writable: version }),
+  };
+  restartServices(api);
+}
 
 /** Each message has failed once, in a nack of its own. */
 async function withFailed(source, keys, { settings = FAIR, layout = 14 } = {}) {
   const tenants = await withTenants(source, { ...RETRIED, ...settings });
   const { api, publish, receive, post } = tenants;
-  api.components.layout = layoutOf(layout);
+  setLayout(api, layout);
   async function failAll() {
     for (let got = await receive(100); got.claim; got = await receive(100))
       for (const { offset } of got.messages)
@@ -125,7 +129,13 @@ describe.for(SOURCES)('a $kind on the $store store', (source) => {
   });
 
   test('K16: before layout 14, the root and the rows have nothing new', async () => {
-    const { api, state, attempts } = await withFailed(source, TWO, { layout: 13 });
+    const { api, state, receive } = await withFailed(source, cycle('a', 70), {
+      layout: 13,
+      settings: { max_in_flight_per_key: 1 },
+    });
+    await elapse(api, 60_000);
+    await receive();
+    expect(keysIn(await receive())).toBe('');
     const stored = await state();
 
     expect([stored.totals.underKeys, stored.retryKeys, stored.retryNotes]).toEqual([
@@ -133,8 +143,6 @@ describe.for(SOURCES)('a $kind on the $store store', (source) => {
       undefined,
       undefined,
     ]);
-    await elapse(api, 60_000);
-    expect(await attempts()).toEqual(cycle([2], 73));
   });
 
   test('K16 K17: keys that cannot run keep a bounded number of rows open', async () => {
@@ -225,7 +233,7 @@ describe.for(SOURCES)('a $kind on the $store store', (source) => {
     'K17: the retries from %o make way once their key cannot run',
     async (before) => {
       const { api, change, receive } = await withFailed(source, [...cycle('a', 400), 'b'], before);
-      api.components.layout = layoutOf(14);
+      setLayout(api, 14);
       await change({ max_in_flight_per_key: 1 });
       await elapse(api, 60_000);
       const served = [await receive(), await receive(), await receive(), await receive()];
