@@ -42,6 +42,7 @@ import { SCALE_ROWS } from './scale-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
 import { SINGLE_ROWS } from './single-rows.ts';
 import { STREAM_CLIENT_ROWS } from './stream-client-rows.ts';
+import { TENANT_OUTAGE_ROWS } from './tenant-outage-rows.ts';
 import { TODAY_ROWS } from './today-rows.ts';
 import { UNBIND_ROWS } from './unbind-rows.ts';
 import { WAITING_ROWS } from './waiting-rows.ts';
@@ -140,6 +141,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...EVENT_ROWS,
       ...EXPIRY_ROWS,
       ...FAILURE_ROWS,
+      ...TENANT_OUTAGE_ROWS,
       ...FAIR_ROWS,
       ...DEDUPLICATED_ROWS,
       ...DELAY_ROWS,
