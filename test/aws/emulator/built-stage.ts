@@ -31,14 +31,16 @@ export async function deploy({ bucket, table }, outdir, build = buildFunctions) 
     copyFileSync(join(outdir, `${name}.cjs`), copy);
     return createRequire(import.meta.url)(copy).handler;
   };
-  async function coldClient() {
+  async function coldUrl() {
     const front = await startFunctionUrl(start('api'));
     onTestFinished(() => front.close());
-    return connect({ url: front.url });
+    return front.url;
   }
+  const coldClient = async () => connect({ url: await coldUrl() });
   return {
     maintain: () => start('maintain')({}, CONTEXT),
     push: (event) => start('push')(event, { ...CONTEXT, getRemainingTimeInMillis: () => 900_000 }),
+    coldUrl,
     coldClient,
     coldStream: async () => (await coldClient()).stream('quakes'),
   };

@@ -13,7 +13,7 @@ import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-/** The last build of the oldest supported layout, and releases 0.2.0 to 0.9.0. */
+/** The last build of the oldest supported layout, and releases 0.2.0 to 0.10.0. */
 const RELEASES = [
   { commit: '5953e7a', version: 4 },
   { commit: '0df8ad3d', version: 7 },
@@ -24,12 +24,15 @@ const RELEASES = [
   { commit: '4bc39b10', version: 11 },
   { commit: 'acadaae8', version: 12 },
   { commit: 'cbfc8519', version: 12 },
+  { commit: '862c9fd8', version: 13 },
 ];
 /** A short run keeps the last release that has an upgrade to go through. */
 const BUILDS = IS_SHORT ? [RELEASES.findLast(({ version }) => version < LAYOUT_VERSION)] : RELEASES;
 const MINUTE_MS = 60_000;
 /** More than a group's root holds, so that claims go to lanes. */
 const MEMBERS = 70;
+/** More than a page of parked rows. */
+const RETRIES = 40;
 const RETENTION = { max_length: 1, segment_max_bytes: 4_096 };
 const LONG_LEASE = { lease: '10m', backoff: { base: 0 } };
 const LIST_FILTER = { filter: { type: ['Opened', 'Closed'] } };
@@ -164,6 +167,31 @@ function testBeside({ commit, version }) {
     };
   }
 
+  /** Fails the messages of two keys singly, through each server in turn. Returns a function that expects each retry once. */
+  async function leaveRetries(servers, name) {
+    const queue = `queues/${name}-fair`;
+    await call(servers[0], `PUT ${queue}`, { fairness: 'key', backoff: { base: '1h', cap: '1h' } });
+    const messages = range(RETRIES).map((n) => ({ text: `${n}`, key: n % 4 ? 'a' : 'b' }));
+    await call(servers[0], `POST ${queue}/messages`, { messages });
+    const { claim } = await call(servers[0], `POST ${queue}/receive`, { max: RETRIES });
+    for (const n of range(RETRIES))
+      await call(servers[n % servers.length], `POST ${queue}/nack`, {
+        claim,
+        offsets: [n],
+        reason: `e${n}`,
+      });
+
+    return async (remaining) => {
+      for (const server of remaining)
+        expect(await call(server, `GET ${queue}`)).toMatchObject({ retrying: RETRIES });
+      await connect({ url: remaining[0].url }).queue(`${name}-fair`).retry();
+      expect(await drain(remaining, queue, RETRIES)).toEqual(
+        messages.map(({ text }) => text).sort(),
+      );
+      expect(await call(remaining[0], `GET ${queue}`)).toMatchObject({ depth: 0 });
+    };
+  }
+
   const command = (file, ...args) =>
     runScript([file, '--table', store.table, ...args], {
       ...EMULATOR_ENVIRONMENT,
@@ -257,6 +285,12 @@ function testBeside({ commit, version }) {
         await expect(call(newer, `PUT ${path}`, RATE)).rejects.toThrow(
           /400 .*rate_per_key needs table layout 13.*varve upgrade/,
         );
+    });
+
+  if (version >= 13)
+    test('U1 K16: each build serves the retries that the other left for keys', async () => {
+      await (await leaveRetries([newer, older], 'mixed'))([older, newer]);
+      await (await leaveRetries([newer], 'newer'))([older]);
     });
 
   if (version >= 12)
@@ -359,6 +393,7 @@ function testBeside({ commit, version }) {
       output: expect.stringContaining('new features work from'),
     });
     const finish = await leaveWork([older, newer], 'upgrade');
+    const finishRetries = version >= 13 && (await leaveRetries([older, newer], 'upgrade'));
     await passTime(5 * MINUTE_MS);
     await expect(call(older, 'GET streams/upgrade')).rejects.toThrow('503');
     expect(await layout()).toMatchObject({ version: LAYOUT_VERSION, writable: version });
@@ -370,6 +405,12 @@ function testBeside({ commit, version }) {
     await passTime(5 * MINUTE_MS);
     expect(await useFeature()).toMatchObject({ settings: { retain_retries: true } });
     expect(await layout()).toMatchObject({ writable: LAYOUT_VERSION, writable_at: null });
+    if (finishRetries) await finishRetries([newer]);
+    await leaveRetries([newer], 'raised');
+    expect((await call(newer, 'GET queues/raised-fair')).top_keys).toMatchObject([
+      { retrying: 10 },
+      { retrying: 30 },
+    ]);
     for (const path of RATED)
       expect(await call(newer, `PUT ${path}`, RATE)).toMatchObject({ settings: RATE });
     await call(newer, 'PUT streams/accounts');
