@@ -6,10 +6,10 @@ import {
   afterNoAnswer,
   afterSuccess,
   judgeRefusal,
-  modeOf,
   whenFinished,
 } from '../../../lib/core/push/failure-policy.ts';
 import { outageOf } from '../../../lib/core/push/push-status.ts';
+import { modeOf } from '../../../lib/core/push/streak.ts';
 
 const START_MS = 1e12;
 const MINUTE = 60_000;
