@@ -4,20 +4,21 @@
  * 1. An error of a call with one key adds to that key's streak, which leads to probes as the target's does.
  * 2. Any success ends that streak too, or a key's bad messages would keep its good ones waiting until they expire.
  * 3. A key's count of errors ends only with a success of its own. Once it has ten, the key is *set apart*: it shares no
- *    call, and its errors no longer count against the target.
+ *    call, its new messages go first, and its errors no longer count against the target.
  */
 
 import type { DeliveryHistory } from '../groups/delivery-row.ts';
 import { isProbing, type KeyStreak, type LastError, type PushStatus } from './push-status.ts';
 import {
   type FailedCall,
+  freshFirstAfter,
   IN_A_ROW,
   isProbedForErrors,
+  type Mode,
   type Moment,
   modeOf,
   streakAfterFailure,
   streakFrom,
-  withStreakEnded,
 } from './streak.ts';
 
 export interface KeyedCall extends Moment {
@@ -41,6 +42,11 @@ export const REPORTED_KEYS_MAX = 5;
 
 export function isSetApart({ errors }: KeyStreak): boolean {
   return errors >= SET_APART_ERRORS;
+}
+
+/** Good messages may be behind the bad ones, whose retries would otherwise take all turns of the key. */
+export function keyModeOf(key: KeyStreak, nowMs: number): Mode {
+  return isSetApart(key) && !isProbing(key) ? { kind: 'fresh-first' } : modeOf(key, nowMs);
 }
 
 /** A probe of the target always counts, because its failure sets the next wait. */
@@ -71,11 +77,9 @@ export function keyStreaksAfterError(
 export function withKeyStreaksEnded(status: PushStatus, call: KeyedCall): PushStatus {
   const { keyStreaks: before = [] } = status;
   if (!before.some((key) => key.streak || hasKey(call, key))) return status;
-  const after = before.map((key) => ({
-    ...withStreakEnded(key, call),
-    errors: errorsAfterSuccess(status, key, call),
-    lastError: hasKey(call, key) ? undefined : key.lastError,
-  }));
+  const after = before.map((key) =>
+    hasKey(call, key) ? afterOwnSuccess(key, call) : afterOtherSuccess(key, status),
+  );
   const kept = after.filter((key) => key.errors > 0 || modeOf(key, call.nowMs).kind !== 'healthy');
   return { ...status, keyStreaks: kept.length > 0 ? kept : undefined };
 }
@@ -111,11 +115,16 @@ function withOwnError(key: KeyStreak, failure: FailedCall, call: KeyedCall): Key
   };
 }
 
+function afterOwnSuccess(key: KeyStreak, call: KeyedCall): KeyStreak {
+  const cleared = { ...key, streak: undefined, errors: 0, lastError: undefined };
+  return isSetApart(key) ? { ...cleared, ...freshFirstAfter(call) } : cleared;
+}
+
 /** A success that ends the target's probes shows that the other keys which failed have caused them. */
-function errorsAfterSuccess(status: PushStatus, key: KeyStreak, call: KeyedCall): number {
-  if (hasKey(call, key)) return 0;
-  const isCause = isProbedForErrors(status) && key.streak !== undefined;
-  return isCause ? Math.max(key.errors, SET_APART_ERRORS) : key.errors;
+function afterOtherSuccess(key: KeyStreak, target: PushStatus): KeyStreak {
+  const isCause = isProbedForErrors(target) && key.streak !== undefined;
+  const errors = isCause ? Math.max(key.errors, SET_APART_ERRORS) : key.errors;
+  return { ...key, streak: undefined, errors };
 }
 
 function withLatestErrors(keys: readonly KeyStreak[]): readonly KeyStreak[] {

@@ -96,13 +96,15 @@ export function streakAfterFailure(
   return { ...streak, failures, refusals, probes };
 }
 
-/** `past` is the history of the successful call's first message. */
-export function withStreakEnded<Holder extends StreakHolder>(
-  holder: Holder,
-  { past = FRESH, nowMs }: { readonly past?: DeliveryHistory | undefined; readonly nowMs: number },
-): Holder {
-  const isFreshFirst = isProbedForErrors(holder) && !isRetry(past);
-  return { ...holder, streak: undefined, ...(isFreshFirst && { freshSuccessMs: nowMs }) };
+/** For a success after a long run of errors. `past` is the history of the call's first message. */
+export function freshFirstAfter({
+  past = FRESH,
+  nowMs,
+}: {
+  readonly past?: DeliveryHistory | undefined;
+  readonly nowMs: number;
+}): StreakHolder {
+  return isRetry(past) ? {} : { freshSuccessMs: nowMs };
 }
 
 /** Only the probes that errors have caused go on, and their waits start again. */

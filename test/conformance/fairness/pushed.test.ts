@@ -59,7 +59,8 @@ test("PU17: a key's retry is probed although another key has new messages that f
   await push.request(`PUT ${QUEUE}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
   await push.pass(4_500, 100);
 
-  expect(push.calls.length).toBeLessThan(40);
+  // The errors of `a` are not among the twenty of `x`, which then has one probe of each kind in a second.
+  expect(push.texts().filter((text) => text === 'x').length).toBeLessThanOrEqual(20 + 2 * 4);
   expect(push.texts().filter((text) => text === 'a').length).toBeGreaterThan(1);
 });
 
