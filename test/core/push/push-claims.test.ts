@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
+import { FRESH } from '../../../lib/core/groups/delivery-row.ts';
+import { NO_TOTALS } from '../../../lib/core/groups/group-state.ts';
 import { parseGroup } from '../../../lib/core/groups/parse-group.ts';
+import { waitingRetriesOf } from '../../../lib/core/push/push-claims.ts';
 import { findProbe } from '../../../lib/core/push/push-picker.ts';
 
 test.each([
@@ -23,3 +26,64 @@ test.each([
     end: from + 1,
   });
 });
+
+const retryRow = (first, dueMs, fields = {}) => ({
+  ...FRESH,
+  failures: 1,
+  state: 'ready',
+  epoch: 0,
+  dueMs,
+  runs: [{ first, count: 2 }],
+  ...fields,
+});
+
+function viewWith({ settings = {}, state = {}, rows = [], parked = [] }) {
+  const totals = { ...NO_TOTALS, underKeys: state.retryKeys?.length ?? 0 };
+  return {
+    settings: parseGroup(settings).settings,
+    state: { epoch: 0, claimed: 100, claims: new Map(), totals, ...state },
+    rows,
+    parked,
+    first: 0,
+    next: 100,
+    nowMs: 1_000,
+  };
+}
+
+test('PU7: a receipt lists the open and the parked retries, but no untried message', () => {
+  const rows = [retryRow(0, 500), retryRow(2, 0, { failures: 0 })];
+  const parked = [retryRow(4, 9_000, { isParked: true })];
+
+  expect(waitingRetriesOf(viewWith({ rows, parked }))).toEqual([
+    { dueMs: 500, count: 2 },
+    { dueMs: 9_000, count: 2 },
+  ]);
+});
+
+test('PU7: the retries under a key count as one, until some are unparked', () => {
+  const retryKeys = [7, 8].map((hash) => ({ hash, count: 50, dueMs: hash, sample: 10 }));
+  const rows = [retryRow(0, 500, { owner: { hash: 7, sizeClass: 4 } })];
+
+  expect(waitingRetriesOf(viewWith({ state: { retryKeys }, rows }))).toEqual([
+    { dueMs: 500, count: 2 },
+    { dueMs: 8, count: 1 },
+  ]);
+});
+
+test.each([
+  [1, []],
+  [2, [{ dueMs: 500, count: 2 }]],
+])(
+  'PU7: with one message in flight and a limit of %i, a key has the retries %j',
+  (limit, retries) => {
+    const claim = { n: 1, first: 2, runs: [{ first: 2, count: 1 }], deadlineMs: 9_000 };
+    const lines = [{ hash: 7, sizeClass: 4, runs: [{ first: 0, count: 3 }] }];
+    const view = viewWith({
+      settings: { max_in_flight_per_key: limit },
+      state: { claims: new Map([[1, claim]]), turns: { scanMs: 0, lines } },
+      rows: [retryRow(0, 500)],
+    });
+
+    expect(waitingRetriesOf(view)).toEqual(retries);
+  },
+);
