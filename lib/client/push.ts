@@ -55,6 +55,18 @@ export interface PushStatus {
     readonly code: string;
     readonly error?: HandlerError;
   } | null;
+  /** With `fairness: 'key'`, up to five keys that have messages and whose calls keep failing. Only in a description. */
+  readonly failing_keys?: readonly {
+    /** Null for the messages without a key. */
+    readonly key: string | null;
+    readonly stream: string;
+    /** The message that failed last. */
+    readonly offset: number;
+    readonly failing_since: number;
+    /** The key gets only probes, until a call of any key succeeds. */
+    readonly probed: boolean;
+    readonly last_error: NonNullable<PushStatus['last_error']>;
+  }[];
   /** The latest ten messages that the target refuses while it takes others, or that are too large to send. */
   readonly refused_messages?: readonly {
     readonly stream: string;

@@ -3,7 +3,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Push, PushInfo } from '../../client/connect.ts';
-import { errorText, refusedMessage } from '../../health/diagnosis.ts';
+import { errorText, failingKeysText, refusedMessage } from '../../health/diagnosis.ts';
 import { count, plural } from '../../health/units.ts';
 import { confirmation, Delete, Editor } from '../editing/editor.tsx';
 import { time } from '../shared/format.ts';
@@ -77,7 +77,13 @@ export function PushCard({
 }
 
 function fieldsOf({
-  status: { retry_at, last_error: error, refused_messages: refused, broken_order: broken },
+  status: {
+    retry_at,
+    last_error: error,
+    failing_keys: keys,
+    refused_messages: refused,
+    broken_order: broken,
+  },
   rate,
   ...info
 }: PushInfo): object {
@@ -87,6 +93,7 @@ function fieldsOf({
     URL: info.url?.replace(/\?.*/, '?…'),
     'Last error': error && `${error.code} at ${time(error.at)}`,
     'The target said': errorText(error?.error),
+    'Failing keys': keys && failingKeysText(keys),
     'Refused messages': refused?.map(refusedMessage).join(', '),
     'Key order broken':
       broken && `after offset ${broken.offset} of ${broken.stream} failed, at ${time(broken.at)}`,
@@ -102,22 +109,23 @@ function fieldsOf({
 function State({ info: { status }, isHeld }: { info: PushInfo; isHeld: boolean }): VNode {
   const tone = TONES[status.state];
   if (tone === 'good' && isHeld) return <Badge tone="bad">held</Badge>;
-  if (tone === 'good' && status.failing_since !== undefined)
-    return <Badge tone="warn">failing</Badge>;
+  const isFailing = status.failing_since !== undefined || status.failing_keys !== undefined;
+  if (tone === 'good' && isFailing) return <Badge tone="warn">failing</Badge>;
   return <Badge tone={tone}>{status.state}</Badge>;
 }
 
 function Controls({ push, info: { status } }: { push: Push; info: PushInfo }): VNode {
-  const { state } = status;
+  const { state, failing_keys: keys = [] } = status;
+  const hasProbedKey = state !== 'paused' && keys.some(({ probed }) => probed);
   const resume = async (text: string) => {
     await push.resume();
     return text;
   };
   return (
     <>
-      {state === 'unavailable' && (
+      {(state === 'unavailable' || hasProbedKey) && (
         <Action label="Retry now" title="Call the target now?" run={() => resume('Retrying.')}>
-          <p>This ends the backoff. If the target is still unavailable, a new one begins.</p>
+          <p>This ends the backoff. If the calls still fail, a new one begins.</p>
         </Action>
       )}
       {state === 'paused' ? (

@@ -12,7 +12,10 @@ import {
   targetFields,
   URL_LENGTH_MAX,
 } from '../../core/push/parse-target.ts';
+import { isProbing, type LastError } from '../../core/push/push-status.ts';
 import { PUSH_FORMATS } from '../../core/push/target.ts';
+import type { Components } from '../../services/components.ts';
+import { type NamedKey, nameFailingKeys } from '../../services/push/failing-keys.ts';
 import type { TargetDescription } from '../../services/push/manage-target.ts';
 import { PUSH_STATES, type PushState } from '../../services/push/push-state.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
@@ -75,6 +78,32 @@ export function serializeError(
   return Object.keys(error).length > 0 ? { error } : {};
 }
 
+function lastErrorField(when: string) {
+  return z.object({
+    at: timeValue(when),
+    code: z.string().describe('Such as `http_503`, `timeout` or `function_error`.'),
+    error: handlerError().optional(),
+  });
+}
+
+function failingKeysField() {
+  return z
+    .array(
+      z.object({
+        key: z.string().nullable().describe('Null for the messages without a key.'),
+        stream: z.string().describe('The stream, partition or queue.'),
+        offset: z.int().min(0).describe('The message that failed last.'),
+        failing_since: timeValue('No call of the key has succeeded since this time'),
+        probed: z.boolean().describe('The key gets only probes, until a call of any key succeeds.'),
+        last_error: lastErrorField('When it happened'),
+      }),
+    )
+    .optional()
+    .describe(
+      'With `fairness: key`, in the response to a `GET`: up to five keys that have messages and whose calls keep failing, the latest failure first.',
+    );
+}
+
 export const pushStatus = lazy(() =>
   z
     .object({
@@ -85,13 +114,8 @@ export const pushStatus = lazy(() =>
       failing_since: timeValue(
         'Present if several calls have failed since this time, and none has succeeded',
       ).optional(),
-      last_error: z
-        .object({
-          at: timeValue('When it happened, to within a minute'),
-          code: z.string().describe('Such as `http_503`, `timeout` or `function_error`.'),
-          error: handlerError().optional(),
-        })
-        .nullable(),
+      last_error: lastErrorField('When it happened, to within a minute').nullable(),
+      failing_keys: failingKeysField(),
       refused_messages: z
         .array(
           z.object({
@@ -170,17 +194,34 @@ export const pushTarget = lazy(() =>
     .meta({ id: 'PushTarget', description: 'A push target and its state.' }),
 );
 
+function serializeLastError({ atMs, code, error }: LastError, reader?: Principal) {
+  return { at: atMs, code, ...serializeError(error, reader) };
+}
+
+function serializeKey(named: NamedKey, reader?: Principal) {
+  return {
+    key: named.key,
+    stream: named.group.reference.stream,
+    offset: named.offset,
+    failing_since: named.sinceMs,
+    probed: isProbing(named),
+    last_error: serializeLastError(named.lastError, reader),
+  };
+}
+
 function serializeStatus(
   { state, retryAtMs, failingSinceMs, lastError, refused = [], brokenOrder }: PushState,
+  failingKeys: readonly NamedKey[] = [],
   reader?: Principal,
 ): Json<typeof pushStatus> {
   return {
     state,
     retry_at: retryAtMs ?? null,
     ...(failingSinceMs !== undefined && { failing_since: failingSinceMs }),
-    last_error: lastError
-      ? { at: lastError.atMs, code: lastError.code, ...serializeError(lastError.error, reader) }
-      : null,
+    last_error: lastError ? serializeLastError(lastError, reader) : null,
+    ...(failingKeys.length > 0 && {
+      failing_keys: failingKeys.map((key) => serializeKey(key, reader)),
+    }),
     ...(refused.length > 0 && {
       refused_messages: refused.map(({ retryAtMs: atMs = null, ...message }) => ({
         ...message,
@@ -201,8 +242,16 @@ export function serializePush({ push }: { readonly push?: PushState | undefined 
   return push && { push: serializeStatus(push) };
 }
 
+/** Only for routes that need `read`. */
+export async function serializePushWithKeys(
+  components: Components,
+  { push }: { readonly push?: PushState | undefined },
+) {
+  return push && { push: serializeStatus(push, await nameFailingKeys(components, push)) };
+}
+
 export function serializeTarget(
-  { target, status, hasNewSecret }: TargetDescription,
+  { target, status, failingKeys, hasNewSecret }: TargetDescription,
   reader: Principal,
 ): Json<typeof pushTarget> {
   return {
@@ -210,6 +259,6 @@ export function serializeTarget(
     has_authorization: target.authorization !== undefined,
     has_headers: target.headers !== undefined,
     ...(hasNewSecret && { secrets: [...target.secrets] }),
-    status: serializeStatus(status, reader),
+    status: serializeStatus(status, failingKeys, reader),
   };
 }

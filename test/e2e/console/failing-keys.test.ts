@@ -1,0 +1,21 @@
+/** A key whose calls keep failing. */
+import { pushFailingKey } from '../../support/push/failing-tenants.ts';
+import { act, audit, follow, region, test, textOf } from './browser.ts';
+
+test('PU33: a queue names its probed key as text, and offers to end its wait', async ({
+  page,
+  url,
+  varve,
+}) => {
+  await pushFailingKey(varve, '<b>acme</b>');
+  await page.goto(url);
+  await textOf(region(page, 'Needs attention')).toContain('failing keys get only probes');
+  await follow(page, 'hooks');
+
+  const card = region(page, 'Push');
+  await textOf(card).toMatch(/Failing keys\s+"<b>acme<\/b>" gets only probes.*no such shop/s);
+  await card.scrollIntoViewIfNeeded();
+  await audit(page, 'failing-key');
+  await act(page, 'Retry now');
+  await textOf(page.locator('body')).toContain('Retrying.');
+});
