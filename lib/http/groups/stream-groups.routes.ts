@@ -16,7 +16,7 @@ import { seekGroup } from '../../services/groups/seek-group.ts';
 import { extendClaim, settleClaim } from '../../services/groups/settle-claim.ts';
 import { checkGroupFilter } from '../../services/shared/check-filter.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
-import { serializePush } from '../push/push.schemas.ts';
+import { serializePushWithKeys } from '../push/push.schemas.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { jsonBody } from '../shared/control-body.ts';
 import { serializePage } from '../shared/lists.ts';
@@ -95,7 +95,7 @@ export const streamGroupRoutes: readonly Route[] = [
         ...serializeEntry(reference.stream, group.entry),
         ...serializeProgress(group),
         ...(await serializeTopKeys(components, [group])),
-        ...serializePush(group),
+        ...(await serializePushWithKeys(components, group)),
         ...(warnings.length > 0 && { warnings }),
         members: group.members.map(serializeMember),
       };

@@ -36,7 +36,7 @@ import {
 } from '../../services/groups/partitioned/settle-in-partition.ts';
 import { checkGroupFilter } from '../../services/shared/check-filter.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
-import { serializePush } from '../push/push.schemas.ts';
+import { serializePushWithKeys } from '../push/push.schemas.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { jsonBody } from '../shared/control-body.ts';
 import { serializePage } from '../shared/lists.ts';
@@ -141,7 +141,7 @@ export const superGroupRoutes: readonly Route[] = [
           components,
           group.partitions.map(({ description }) => description),
         )),
-        ...serializePush(group),
+        ...(await serializePushWithKeys(components, group)),
         ...(warnings.length > 0 && { warnings }),
         members: group.members.map(serializeSuperMember),
         partitions: group.partitions.map(({ partition, description }) => ({

@@ -66,6 +66,7 @@ import {
   warnOfQueueExpiry,
   warnSkipped,
 } from '../publish/publish.schemas.ts';
+import { serializePushWithKeys } from '../push/push.schemas.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { retentionState, serializeRetentionState } from '../segments/segment.schemas.ts';
@@ -189,6 +190,7 @@ export const queueRoutes: readonly Route[] = [
       return {
         ...hideSettings(principal, serializeQueue(queue)),
         ...(await serializeTopKeys(components, [queue])),
+        ...(await serializePushWithKeys(components, queue)),
         ...serializeFailingHead(queue.failingHead, principal),
       };
     },
