@@ -9,11 +9,11 @@ export const FAILING_KEY_ADVICE =
 
 /** The key is quoted, so that it cannot pass for other text. `said` is what the target said about the failure. */
 export function failingKeyText(
-  { key, stream, offset, failing_since: sinceMs, probed, last_error: error }: FailingKey,
-  said: string | undefined,
+  { key, stream, offset, probed, last_error: error }: FailingKey,
+  { since, said }: { readonly since: string; readonly said: string | undefined },
 ): string {
   const name = key === null ? '(no key)' : JSON.stringify(key);
   const state = probed ? 'gets only probes, and has failed' : 'has failed';
   const cause = said === undefined ? error.code : `${error.code}: ${said}`;
-  return `${name} ${state} since ${new Date(sinceMs).toISOString()}, last at offset ${offset} of ${stream} (${cause})`;
+  return `${name} ${state} since ${since}, last at offset ${offset} of ${stream} (${cause})`;
 }

@@ -93,7 +93,7 @@ function fieldsOf({
     URL: info.url?.replace(/\?.*/, '?…'),
     'Last error': error && `${error.code} at ${time(error.at)}`,
     'The target said': errorText(error?.error),
-    'Failing keys': keys && failingKeysText(keys),
+    'Failing keys': keys && failingKeysText(keys, time),
     'Refused messages': refused?.map(refusedMessage).join(', '),
     'Key order broken':
       broken && `after offset ${broken.offset} of ${broken.stream} failed, at ${time(broken.at)}`,

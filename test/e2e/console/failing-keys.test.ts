@@ -1,6 +1,6 @@
 /** A key whose calls keep failing. */
 import { pushFailingKey } from '../../support/push/failing-tenants.ts';
-import { act, audit, follow, region, test, textOf } from './browser.ts';
+import { audit, follow, press, region, test, textOf } from './browser.ts';
 
 test('PU33: a queue names its probed key as text, and offers to end its wait', async ({
   page,
@@ -16,6 +16,7 @@ test('PU33: a queue names its probed key as text, and offers to end its wait', a
   await textOf(card).toMatch(/Failing keys\s+"<b>acme<\/b>" gets only probes.*no such shop/s);
   await card.scrollIntoViewIfNeeded();
   await audit(page, 'failing-key');
-  await act(page, 'Retry now');
+  await press(card, 'Retry now');
+  await press(page.getByRole('dialog'), 'Retry now');
   await textOf(page.locator('body')).toContain('Retrying.');
 });
