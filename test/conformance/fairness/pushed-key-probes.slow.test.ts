@@ -125,6 +125,7 @@ describe.each(SOURCES)('$store', (source) => {
 
     // New messages and retries each have a probe.
     expect(push.calls.length).toBeOneOf([1, 2]);
+    expect(push.calls.filter(({ attempts }) => attempts[0] === 1)).toHaveLength(1);
   });
 
   test('PU33: the descriptions name a probed key, with its last error', async () => {
