@@ -1,8 +1,31 @@
 /** What the commands say about a key whose calls keep failing. */
+
 import { expect, test } from 'vitest';
+import { diagnose, stateOf } from '../../lib/health/diagnosis.ts';
 import { runCli } from '../support/cli.ts';
 import { pushFailingKey } from '../support/push/failing-tenants.ts';
 import { projectionServer } from '../support/push/projection.ts';
+
+test('PU33: a key that fails while others succeed leaves the state as it is', () => {
+  const key = {
+    key: 'x',
+    stream: 's',
+    offset: 1,
+    failing_since: 0,
+    last_error: { code: 'http_500' },
+  };
+  const findingsOf = (probed: boolean) =>
+    diagnose({
+      dead: 0,
+      unfinished: 1,
+      members: 0,
+      oldestMs: 0,
+      push: { state: 'running', failing_keys: [{ ...key, probed }] },
+    });
+
+  expect(findingsOf(false)).toMatchObject([{ text: 'calls of some keys fail' }]);
+  expect([stateOf(findingsOf(false)), stateOf(findingsOf(true))]).toEqual(['healthy', 'failing']);
+});
 
 test('PU33: status and push show name a probed key as text, and exit with 0', async () => {
   const { url, varve } = await projectionServer();

@@ -104,6 +104,29 @@ describe.each(SOURCES)('$store', (source) => {
     expect(await push.status()).toHaveProperty('failing_since');
   });
 
+  test.for([
+    { layout: 13, isRetried: true },
+    { layout: 14, isRetried: false },
+  ])(
+    "PU32: at layout $layout, a failing key's due retries pass its new messages: $isRetried",
+    async ({ layout, isRetried }) => {
+      const settings = { backoff: { base: '2s' } };
+      const push = await failingTenants(source, {
+        settings,
+        target: { ...SINGLY, concurrency: 1 },
+        layout,
+      });
+      await push.send('x', 'bad', 200);
+      await push.start();
+      for (let round = 0; round < 8; round++) {
+        await push.send('a', 'good');
+        await push.pass(500, 50);
+      }
+
+      expect(push.calls.some(({ attempts }) => attempts[0] > 1)).toBe(isRetried);
+    },
+  );
+
   test('PU32: a success of another key lets a probed key go on at once', async () => {
     const push = await withProbedKey(source);
     await push.send('a', 'good');

@@ -1,7 +1,9 @@
 /** A fair queue or group whose target fails for the messages with the text `bad`. */
+
 import { expect } from 'vitest';
 import type { Client } from '../../../lib/client/connect.ts';
 import { FAIR } from '../groups/tenant-steps.ts';
+import { restartServices } from '../queues/queue-steps.ts';
 import { endpoint, SECRET } from './calls.ts';
 import { DONE, FAILED, failing, HOOK, pushing } from './pushing.ts';
 
@@ -17,6 +19,7 @@ export async function failingTenants(
     writable: async (needed) => needed <= layout,
     state: async () => ({ version: layout, writable: layout }),
   };
+  restartServices(push.api);
   /** When each message succeeded, by offset. */
   const handled = new Map();
   const receiver = { fails: (text, _attempt) => text === 'bad' };
