@@ -44,9 +44,13 @@ export function isSetApart({ errors }: KeyStreak): boolean {
   return errors >= SET_APART_ERRORS;
 }
 
-/** Good messages may be behind the bad ones, whose retries would otherwise take all turns of the key. */
-export function keyModeOf(key: KeyStreak, nowMs: number): Mode {
-  return isSetApart(key) && !isProbing(key) ? { kind: 'fresh-first' } : modeOf(key, nowMs);
+/**
+ * Good messages may be behind the bad ones, whose retries would otherwise take all turns of the key. But the retries of
+ * other keys wait behind a due one in the shared line, so with such a retry the key follows the target's shorter rule.
+ */
+export function keyModeOf(key: KeyStreak, nowMs: number, hasSharedRetry = false): Mode {
+  const isFreshFirst = isSetApart(key) && !isProbing(key) && !hasSharedRetry;
+  return isFreshFirst ? { kind: 'fresh-first' } : modeOf(key, nowMs);
 }
 
 /** A probe of the target always counts, because its failure sets the next wait. */
@@ -78,7 +82,7 @@ export function withKeyStreaksEnded(status: PushStatus, call: KeyedCall): PushSt
   const { keyStreaks: before = [] } = status;
   if (!before.some((key) => key.streak || hasKey(call, key))) return status;
   const after = before.map((key) =>
-    hasKey(call, key) ? afterOwnSuccess(key, call) : afterOtherSuccess(key, status),
+    hasKey(call, key) ? afterOwnSuccess(key, call) : afterOtherSuccess(key, status, call),
   );
   const kept = after.filter((key) => key.errors > 0 || modeOf(key, call.nowMs).kind !== 'healthy');
   return { ...status, keyStreaks: kept.length > 0 ? kept : undefined };
@@ -121,10 +125,10 @@ function afterOwnSuccess(key: KeyStreak, call: KeyedCall): KeyStreak {
 }
 
 /** A success that ends the target's probes shows that the other keys which failed have caused them. */
-function afterOtherSuccess(key: KeyStreak, target: PushStatus): KeyStreak {
+function afterOtherSuccess(key: KeyStreak, target: PushStatus, call: KeyedCall): KeyStreak {
   const isCause = isProbedForErrors(target) && key.streak !== undefined;
   const errors = isCause ? Math.max(key.errors, SET_APART_ERRORS) : key.errors;
-  return { ...key, streak: undefined, errors };
+  return { ...key, streak: undefined, errors, ...(isProbing(key) && freshFirstAfter(call)) };
 }
 
 function withLatestErrors(keys: readonly KeyStreak[]): readonly KeyStreak[] {

@@ -237,7 +237,7 @@ describe.each(SOURCES)('$store', (source) => {
 
 // With twenty errors for each success, 100 bad calls take five healthy messages. Probes would take an hour.
 describe.each(['embedded', 'aws'])('%s, 200 good messages behind 1,000 bad ones', (store) => {
-  async function besideHealthyTraffic({ seconds, failsOnce = false, ...options }) {
+  async function besideHealthyTraffic({ seconds, failsOnce = false, enough = 200, ...options }) {
     const settings = { message_ttl: '10m' };
     const push = await failingTenants({ store, path: QUEUE }, { settings, ...options });
     push.receiver.fails = (text, attempt) =>
@@ -245,15 +245,22 @@ describe.each(['embedded', 'aws'])('%s, 200 good messages behind 1,000 bad ones'
     await push.send('x', 'bad', 1_000);
     await push.send('x', 'good', 200);
     await push.start();
-    for (let left = seconds; left > 0 && push.handled('good').length < 200; left--) {
+    for (let left = seconds; left > 0 && push.handled('good').length < enough; left--) {
       await push.send(`shop${left % 20}`, 'healthy');
       await push.pass(1_000, 100);
     }
     return push.handled('good');
   }
 
-  test.for([13, 14])('PU32: at layout %i, they succeed within 10 s', async (layout) => {
-    expect(await besideHealthyTraffic({ seconds: 10, layout })).toHaveLength(200);
+  test('PU32: they succeed within 10 s', async () => {
+    expect(await besideHealthyTraffic({ seconds: 10 })).toHaveLength(200);
+  });
+
+  // The due retries of the bad ones go first, as in 0.10.0. Up to nine good ones share a call with bad ones, and fail too.
+  test('PU32: before layout 14, they succeed within a tenth of their TTL', async () => {
+    const good = await besideHealthyTraffic({ seconds: 60, layout: 13, enough: 191 });
+
+    expect(good.length).toBeGreaterThanOrEqual(191);
   });
 
   test('PU32: if they fail once, they succeed long before they expire', async () => {
