@@ -63,7 +63,13 @@ export function serializeDelivery(delivery: Delivery, reader?: Principal) {
 }
 
 export function serializeErrorCounts(
-  { items, hasMore, groups = [] }: ErrorCounts & Partial<LetterCounts>,
+  {
+    items,
+    hasMore,
+    keys,
+    groups = [],
+    cursor,
+  }: ErrorCounts & Partial<LetterCounts> & { readonly cursor?: string | undefined },
   reader: Principal,
 ) {
   return {
@@ -74,7 +80,11 @@ export function serializeErrorCounts(
       ...serializeReason(reason, reader),
     })),
     ...(groups.length > 0 && { groups: [...groups] }),
+    ...(keys && {
+      keys: { items: [...keys.items], total: keys.total, incomplete: keys.isIncomplete },
+    }),
     has_more: hasMore,
+    ...(cursor !== undefined && { cursor }),
   };
 }
 

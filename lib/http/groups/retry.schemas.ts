@@ -1,32 +1,25 @@
-/** The request and response of a retry, and the counts of waiting messages, for groups and queues (SPEC S29-S31). */
+/** The request and response of a retry, for groups and queues (SPEC S29, S30, K20, K21). */
 
 import * as z from 'zod';
-import { runsOf } from '../../core/groups/offset-runs.ts';
-import type { FailureSelection } from '../../core/groups/plan-redrive.ts';
-import {
-  formatRetryCursor,
-  parseRetryCursor,
-  RETRY_CURSOR_PATTERN,
-} from '../../core/groups/plan-retry.ts';
+import { type Principal, permits } from '../../core/access/permission.ts';
+import { parseRetryCursor } from '../../core/groups/plan-retry.ts';
 import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import type { Retried, RetryRequest } from '../../services/groups/retry-waiting.ts';
 import { invalid } from '../../services/shared/log-error.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
-import { type BodyDefinition, jsonBody } from '../shared/control-body.ts';
+import { timeValue } from '../schemas/log-values.ts';
+import { type BodyDefinition, jsonBody, parsedBody } from '../shared/control-body.ts';
+import { validate } from '../shared/query.ts';
 import { redriveSchema } from './claim.schemas.ts';
+import { selectionOf, serializeCursor } from './selection.schemas.ts';
 
 export const RETRY_DESCRIPTION =
-  'Ends the backoff or nack delay of all or selected waiting messages, which keep their attempts. Also ends a push target’s wait for its next probe. A request works for about a second; repeat it with the `cursor` of its response until there is none. Such a run makes each message due at most once, unless you resend a request that may have had an effect.';
+  'Ends the backoff or nack delay of all or selected waiting messages, which keep their attempts. Also ends a push target’s wait for its next probe. With a `key`, it ends only that key’s probe wait, and also its pause. A request works for about a second; repeat it with the `cursor` of its response until there is none. Such a run makes each message due at most once, unless you resend a request that may have had an effect.';
 
 const retryFields = lazy(() =>
   z.strictObject({
     ...redriveSchema().shape,
     dry_run: z.boolean().optional().describe('If true, only counts the messages.'),
-    cursor: z
-      .string()
-      .regex(RETRY_CURSOR_PATTERN, 'must be the cursor of the previous response')
-      .optional()
-      .describe('Continues a run. Repeat the other fields with it.'),
   }),
 );
 
@@ -39,25 +32,35 @@ export const retryBody: BodyDefinition<RetryBody> = jsonBody(
   { ...BODY_OPTIONS, bytesMax: SETTLEMENT_BODY_BYTES_MAX },
 );
 
-export const superRetryBody: BodyDefinition<RetryBody> = jsonBody(
+export const superRetryBody: BodyDefinition<RetryBody> = withoutOffsets(
   lazy(() => retryFields().omit({ offsets: true })),
   BODY_OPTIONS,
 );
 
-/** The selectors that a retry shares with a redrive. */
-export function selectionOf({
-  offsets,
-  reason,
-  error_type: errorType,
-}: RetryBody): FailureSelection {
-  if (offsets !== undefined && reason !== undefined)
-    throw invalid('reason', 'reason and offsets are mutually exclusive');
-  return { ...(offsets && { runs: runsOf(offsets) }), reason, errorType };
+/** The body of a request to a super stream's group, whose partitions each have their own offsets. */
+export function withoutOffsets<Type extends z.ZodType>(
+  schema: () => Type,
+  options: Parameters<typeof parsedBody>[1],
+): BodyDefinition<z.output<Type>> {
+  return parsedBody(schema, options, (body) => {
+    const fields = body?.fields ?? {};
+    if ('offsets' in fields)
+      throw invalid(
+        'offsets',
+        'offsets needs a partition, whose name is that of the super stream followed by its number, as in orders-0',
+      );
+    return validate(fields, schema());
+  });
 }
 
-export function retryRequestOf(body: RetryBody): RetryRequest {
-  const cursor = body.cursor === undefined ? undefined : parseRetryCursor(body.cursor);
-  return { ...selectionOf(body), isDryRun: body.dry_run, cursor };
+/** `source` is the stream, super stream or queue. */
+export function retryRequestOf(body: RetryBody, caller: Principal, source: string): RetryRequest {
+  return {
+    ...selectionOf(body),
+    isDryRun: body.dry_run,
+    namesKeys: permits(caller, 'read', source),
+    cursor: body.cursor === undefined ? undefined : parseRetryCursor(body.cursor),
+  };
 }
 
 export const retryResult = lazy(() =>
@@ -74,27 +77,44 @@ export const retryResult = lazy(() =>
         .literal(true)
         .optional()
         .describe('Nothing is pushed until the target is resumed.'),
+      target_wait_ended: z
+        .literal(true)
+        .optional()
+        .describe(
+          'The push target’s wait for a probe has ended, or would have. With `key`, that key’s wait.',
+        ),
+      pause_ended: z
+        .literal(true)
+        .optional()
+        .describe('The pause of `key` has ended, or would have.'),
+      still_paused: z
+        .object({
+          count: z.int().min(1).describe('Number of paused keys, counted in each partition.'),
+          keys: z
+            .array(z.object({ key: z.string(), ready_at: timeValue('When its pause ends') }))
+            .describe('Those that `top_keys` names. Empty for a caller without `read`.'),
+        })
+        .optional()
+        .describe(
+          'Without `key`: the keys whose messages still wait for a pause. A retry with the key ends it.',
+        ),
       cursor: z.string().optional().describe('Present until the run is complete.'),
     })
     .meta({ id: 'Retried', description: 'The progress of a retry.' }),
 );
 
 export function serializeRetried(result: Retried): Json<typeof retryResult> {
+  const { count, keys } = result.pauses;
   return {
     retried: result.count,
     last_attempt: result.lastAttempts,
     would_drop: result.wouldDrop,
     ...(result.isTargetPaused && { target_paused: true }),
-    ...(result.cursor && { cursor: formatRetryCursor(result.cursor) }),
+    ...(result.hasEndedProbeWait && { target_wait_ended: true }),
+    ...(result.hasEndedPause && { pause_ended: true }),
+    ...(count > 0 && {
+      still_paused: { count, keys: keys.map(({ key, readyMs }) => ({ key, ready_at: readyMs })) },
+    }),
+    ...serializeCursor(result.cursor),
   };
 }
-
-export const errorsQuery = lazy(() =>
-  z.strictObject({
-    waiting: z.boolean().optional().meta({
-      description:
-        'If true, counts up to 20,000 messages that wait for a backoff or a nack’s delay instead, the earliest first.',
-      default: false,
-    }),
-  }),
-);

@@ -1,6 +1,5 @@
 /** Consumer groups on a single stream. */
 
-import type * as z from 'zod';
 import type { StreamName } from '../../core/log/ids.ts';
 import { LIST_LIMIT_DEFAULT, SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
@@ -10,8 +9,8 @@ import { leaveGroup } from '../../services/groups/leave-group.ts';
 import { listDeliveries } from '../../services/groups/list-deliveries.ts';
 import type { GroupReference } from '../../services/groups/load-group.ts';
 import { groupNotFound } from '../../services/groups/load-group.ts';
+import { searchFor } from '../../services/groups/message-search.ts';
 import { receiveClaim } from '../../services/groups/receive/receive-claim.ts';
-import { redriveGroup } from '../../services/groups/redrive-group.ts';
 import { seekGroup } from '../../services/groups/seek-group.ts';
 import { extendClaim, settleClaim } from '../../services/groups/settle-claim.ts';
 import { checkGroupFilter } from '../../services/shared/check-filter.ts';
@@ -40,7 +39,7 @@ import {
 } from './group-json.ts';
 import { returning } from './group-target.ts';
 import { deliveryRoutes, groupRoutes } from './groups.routes.ts';
-import { retryBody, selectionOf } from './retry.schemas.ts';
+import { retryBody } from './retry.schemas.ts';
 import { serializeTopKeys } from './top-keys.ts';
 
 const target = {
@@ -110,11 +109,7 @@ export const streamGroupRoutes: readonly Route[] = [
     extend: extendClaim,
     leave: leaveGroup,
   }),
-  ...deliveryRoutes<
-    GroupReference,
-    z.output<ReturnType<typeof redriveSchema>>,
-    ReturnType<typeof deliveriesQuerySchema>
-  >({
+  ...deliveryRoutes<GroupReference, ReturnType<typeof deliveriesQuerySchema>>({
     ...target,
     seek: returning(seekResult, async (components, reference, { to, onMoved }) => {
       const placement = await seekGroup(components, reference, to);
@@ -126,17 +121,22 @@ export const streamGroupRoutes: readonly Route[] = [
       example: { reason: 'rejected' },
       bytesMax: SETTLEMENT_BODY_BYTES_MAX,
     }),
-    redrive: (components, reference, { discards, ...body }) =>
-      redriveGroup(components, reference, { ...selectionOf(body), discards }),
     retryBody,
     partitions: async (_, reference) => [reference],
     deliveriesQuery: deliveriesQuerySchema,
     deliveries: returning(deliveryList, async (components, reference, query) => {
       const { status, start_after: after = -1, limit = LIST_LIMIT_DEFAULT } = query;
-      const options = { ...(status && { status }), from: after + 1, limit };
-      return serializePage(await listDeliveries(components, reference, options), (item) =>
-        serializeDelivery(item, query.principal),
-      );
+      const options = {
+        ...(status && { status }),
+        from: after + 1,
+        limit,
+        search: searchFor(components, query),
+      };
+      const page = await listDeliveries(components, reference, options);
+      return {
+        ...serializePage(page, (item) => serializeDelivery(item, query.principal)),
+        ...(page.searchedTo !== undefined && { next_start_after: page.searchedTo }),
+      };
     }),
     members: returning(memberList, async (components, reference) => ({
       items: (await listMembers(components, reference)).map(serializeMember),

@@ -10,6 +10,7 @@ import {
   delivered,
   deliveriesQuerySchema,
   delivery,
+  NEXT_START_AFTER,
   ONE_BODY,
   received,
   redriveSchema,
@@ -142,5 +143,6 @@ export const superDeliveryList = lazy(() =>
       .describe(
         'If true, pass the last `<partition>-<offset>` as `start_after` for the next page.',
       ),
+    next_start_after: z.string().optional().describe(NEXT_START_AFTER),
   }),
 );

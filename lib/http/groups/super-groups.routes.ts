@@ -1,9 +1,9 @@
 /** Consumer groups across all partitions of a super stream (SPEC S16). */
 
-import type * as z from 'zod';
 import { LIST_LIMIT_DEFAULT } from '../../core/log/limits.ts';
 import type { SuperStreamName } from '../../core/super-streams/super-stream.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
+import { searchFor } from '../../services/groups/message-search.ts';
 import type { SuperDeliveryQuery } from '../../services/groups/partitioned/describe-super-group.ts';
 import {
   describeSuperGroup,
@@ -27,7 +27,6 @@ import type { SuperReceived } from '../../services/groups/partitioned/receive-fr
 import { receiveFromPartitions } from '../../services/groups/partitioned/receive-from-partitions.ts';
 import {
   leaveSuperGroup,
-  redriveSuperGroup,
   seekSuperGroup,
 } from '../../services/groups/partitioned/seek-super-group.ts';
 import {
@@ -38,7 +37,6 @@ import { checkGroupFilter } from '../../services/shared/check-filter.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
 import { serializePushWithKeys } from '../push/push.schemas.ts';
 import type { Json } from '../schemas/lazy.ts';
-import { jsonBody } from '../shared/control-body.ts';
 import { serializePage } from '../shared/lists.ts';
 import type { PathParams } from '../shared/path-parameters.ts';
 import type { Route } from '../shared/route.ts';
@@ -54,7 +52,7 @@ import {
 import { returning } from './group-target.ts';
 import { deliveryRoutes, groupRoutes } from './groups.routes.ts';
 import type { ReceivedResponse } from './received-json.ts';
-import { superRetryBody } from './retry.schemas.ts';
+import { superRetryBody, withoutOffsets } from './retry.schemas.ts';
 import {
   superDeliveriesQuerySchema,
   superDeliveryList,
@@ -152,11 +150,7 @@ export const superGroupRoutes: readonly Route[] = [
       };
     }),
   }),
-  ...deliveryRoutes<
-    SuperGroupReference,
-    z.output<ReturnType<typeof superRedriveSchema>>,
-    ReturnType<typeof superDeliveriesQuerySchema>
-  >({
+  ...deliveryRoutes<SuperGroupReference, ReturnType<typeof superDeliveriesQuerySchema>>({
     ...target,
     seek: returning(superSeekResult, async (components, reference, { to, onMoved }) => {
       const results = await seekSuperGroup(components, reference, to);
@@ -168,16 +162,10 @@ export const superGroupRoutes: readonly Route[] = [
         })),
       };
     }),
-    redriveBody: jsonBody(superRedriveSchema, {
+    redriveBody: withoutOffsets(superRedriveSchema, {
       optional: true,
       example: { reason: 'rejected' },
     }),
-    redrive: (components, reference, { reason, error_type: errorType, discards }) =>
-      redriveSuperGroup(components, reference, {
-        discards,
-        reason,
-        errorType,
-      }),
     retryBody: superRetryBody,
     async partitions(components, reference) {
       const { all } = await requireWholeGroup(components, reference);
@@ -190,11 +178,16 @@ export const superGroupRoutes: readonly Route[] = [
         ...(status && { status }),
         ...(start_after !== undefined && { after: parseDeliveryCursor(start_after) }),
         limit,
+        search: searchFor(components, query),
       });
-      return serializePage(page, (item) => ({
-        partition: item.partition,
-        ...serializeDelivery(item, query.principal),
-      }));
+      const { searchedTo: last } = page;
+      return {
+        ...serializePage(page, (item) => ({
+          partition: item.partition,
+          ...serializeDelivery(item, query.principal),
+        })),
+        ...(last && { next_start_after: `${last.partition}-${last.offset}` }),
+      };
     }),
     members: returning(superMemberList, async (components, reference) => {
       const partitions = await requireWholeGroup(components, reference);

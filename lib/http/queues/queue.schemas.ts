@@ -17,11 +17,13 @@ import type { RedriveResult } from '../../services/dead-letters/redrive-queue.ts
 import type { QueueDescription } from '../../services/queues/manage-queue.ts';
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { delivered, ONE_BODY, received, redriveSchema } from '../groups/claim.schemas.ts';
+import { cursorField, keyField, nextCursorField } from '../groups/selection.schemas.ts';
 import { keysFullField, topKeysField } from '../groups/top-keys.ts';
 import { pushField, serializePush } from '../push/push.schemas.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import { sourceIdValue, streamIdValue, timeValue } from '../schemas/log-values.ts';
 import { requestFields, responseFields, responseSchema } from '../schemas/settings.ts';
+import { neverNull } from '../shared/query.ts';
 import { type Warning, warningList } from '../shared/warnings.ts';
 import { earlyEvictionField, effective, serializeEviction } from '../streams/stream.schemas.ts';
 import { failingHead } from './failing-head.ts';
@@ -130,11 +132,20 @@ export const getRequest = lazy(() =>
     from_offset: count(
       'Returns messages in offset order from this one on, including those that await a retry. For the next page, add 1 to the last offset.',
     ).optional(),
+    key: keyField(
+      'Returns only the messages with exactly this key, in offset order, including those that await a retry. A response can have fewer than `max`, or none, and a `cursor`.',
+    ),
+    cursor: cursorField(CURSOR_PATTERN),
   }),
 );
 
 export const getResult = lazy(() =>
-  z.object({ messages: z.array(queueMessage()), source_id: sourceIdValue(), depth: depth() }),
+  z.object({
+    messages: z.array(queueMessage()),
+    source_id: sourceIdValue(),
+    cursor: nextCursorField(),
+    depth: depth(),
+  }),
 );
 
 export const purgeResult = lazy(() =>
@@ -142,13 +153,29 @@ export const purgeResult = lazy(() =>
 );
 
 export const discardRequest = lazy(() =>
-  z.strictObject({
-    offsets: z.array(z.int().min(0)).min(1).max(1_000).describe('The messages to discard.'),
-  }),
+  z
+    .strictObject({
+      offsets: z
+        .array(z.int().min(0))
+        .min(1)
+        .max(1_000)
+        .optional()
+        .describe('Selects these offsets.'),
+      key: keyField(),
+      dry_run: neverNull(z.boolean().optional().describe('If true, only counts the messages.')),
+      cursor: cursorField(CURSOR_PATTERN),
+    })
+    .meta({ anyOf: [{ required: ['offsets'] }, { required: ['key'] }] }),
 );
 
 export const discardResult = lazy(() =>
-  z.object({ discarded: count('Number of messages discarded.') }),
+  z.object({
+    discarded: count('Number of messages that this request discarded, or would have.'),
+    cursor: z
+      .string()
+      .optional()
+      .describe('With `key` or `dry_run`, present until the run is complete.'),
+  }),
 );
 
 const cursor = () => z.string().regex(CURSOR_PATTERN, 'must be the cursor of an earlier redrive');
@@ -158,6 +185,7 @@ export const redriveRequest = lazy(() =>
     .strictObject({
       offsets: redriveSchema().shape.offsets,
       error_type: redriveSchema().shape.error_type,
+      key: keyField(),
       reason: z
         .string()
         .optional()

@@ -4,7 +4,6 @@ import * as z from 'zod';
 import { type Principal, permits } from '../../core/access/permission.ts';
 import { queueSources } from '../../core/dead-letters/dead-end-sources.ts';
 import { checkFairnessUpdate } from '../../core/fairness/settings.ts';
-import { runsOf } from '../../core/groups/offset-runs.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
@@ -17,7 +16,6 @@ import { listReadableQueues } from '../../services/access/readable-lists.ts';
 import { checkRoutes } from '../../services/dead-letters/check-routes.ts';
 import { redriveQueue } from '../../services/dead-letters/redrive-queue.ts';
 import { lookAtDelayed } from '../../services/delayed/select-delayed.ts';
-import { countDeadLetters, countWaiting } from '../../services/groups/count-errors.ts';
 import { queueReference } from '../../services/groups/load-group.ts';
 import { retryWaiting } from '../../services/groups/retry-waiting.ts';
 import { checkNewQueue } from '../../services/policies/check-shadows.ts';
@@ -37,24 +35,23 @@ import {
 import { publishToQueue } from '../../services/queues/publish-to-queue.ts';
 import { deleteQueue } from '../../services/queues/queue-catalog.ts';
 import { describeQueueRetention } from '../../services/queues/queue-retention.ts';
-import { discardFromQueue, getFromQueue, purgeQueue } from '../../services/queues/take-waiting.ts';
-import { invalid, queueNotFound } from '../../services/shared/log-error.ts';
+import { purgeQueue } from '../../services/queues/take-waiting.ts';
+import { queueNotFound } from '../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
 import { publishExchangeQuerySchema } from '../body/publish-options.ts';
 import { takeRoutedPublish } from '../exchanges/exchange-publish.routes.ts';
 import { errorCounts, receiveQuerySchema } from '../groups/claim.schemas.ts';
 import { batchBytesMax, claimRoutes } from '../groups/claims.routes.ts';
-import { serializeErrorCounts } from '../groups/group-json.ts';
 import { writeBatch } from '../groups/received-json.ts';
 import {
-  errorsQuery,
   RETRY_DESCRIPTION,
   retryBody,
   retryRequestOf,
   retryResult,
   serializeRetried,
 } from '../groups/retry.schemas.ts';
+import { KEYED_RUN, NO_SELECTORS, selectionOf } from '../groups/selection.schemas.ts';
 import { serializeTopKeys } from '../groups/top-keys.ts';
 import { SETTING_ERRORS, STORE_ERRORS } from '../openapi/operation.ts';
 import {
@@ -110,6 +107,12 @@ import {
   serializeQueueEntry,
   serializeRedrive,
 } from './queue.schemas.ts';
+import {
+  countQueueErrors,
+  discardMessages,
+  getMessages,
+  queueErrorsQuery,
+} from './queue-selection.ts';
 
 const PATH = '/v1/queues/:queue';
 /** Unknown to the client of 0.5. */
@@ -338,11 +341,8 @@ export const queueRoutes: readonly Route[] = [
     errors: [...errors, 'message_too_large'],
     example: { body: '{"max":10,"mode":"peek"}' },
     async handle({ components, params, query, body, request }) {
-      const { max = 1, mode = 'peek' } = body;
-      const result = await getFromQueue(components, params.queue, {
-        max,
-        mode,
-        from: body.from_offset,
+      const result = await getMessages(components, params.queue, {
+        body,
         bytesMax: batchBytesMax(request),
         skipsLarge: request.ingress !== undefined,
       });
@@ -350,7 +350,9 @@ export const queueRoutes: readonly Route[] = [
         const writer = new ByteWriter();
         writer.ascii('{"messages":[');
         writeBatch(writer, result, { base64, parsed: query.body === 'parsed', isQueue: true });
-        writer.ascii(`],"source_id":"${result.sourceId}","depth":${result.depth}}`);
+        writer.ascii(`],"source_id":"${result.sourceId}",`);
+        if (result.cursor !== undefined) writer.ascii(`"cursor":"${result.cursor}",`);
+        writer.ascii(`"depth":${result.depth}}`);
         return writer.finish();
       };
       const bytes = render(query.body === 'base64');
@@ -365,17 +367,12 @@ export const queueRoutes: readonly Route[] = [
     permission: 'read',
     tag,
     summary: 'Count dead letters by error type',
-    description:
-      'Reads up to 20,000 waiting dead letters, for up to 5 s. Pass an `error_type` to `redrive` or `retry` to select its messages.',
-    query: errorsQuery,
+    description: `Reads up to 20,000 waiting dead letters, for up to 5 s. Pass an \`error_type\` or a \`key\` to \`redrive\` or \`retry\` to select its messages. ${KEYED_RUN}`,
+    query: queueErrorsQuery,
     response: json('The counts.', errorCounts),
     errors,
-    async handle({ principal, components, params, query }) {
-      const counts = query.waiting
-        ? await countWaiting(components, [queueReference(params.queue)])
-        : await countDeadLetters(components, params.queue);
-      return serializeErrorCounts(counts, principal);
-    },
+    handle: ({ principal, components, params, query }) =>
+      countQueueErrors(components, params.queue, { query, reader: principal }),
   }),
   defineRoute({
     id: 'retryInQueue',
@@ -391,8 +388,8 @@ export const queueRoutes: readonly Route[] = [
     errors,
     async handle({ principal, components, params: { queue }, body }) {
       authorize(principal, 'write', queue);
-      const groups = [queueReference(queue)];
-      return serializeRetried(await retryWaiting(components, groups, retryRequestOf(body)));
+      const retry = retryRequestOf(body, principal, queue);
+      return serializeRetried(await retryWaiting(components, [queueReference(queue)], retry));
     },
   }),
   defineRoute({
@@ -413,16 +410,14 @@ export const queueRoutes: readonly Route[] = [
     response: json('The progress of the redrive.', redriveResult),
     errors: [...errors, 'queue_full', 'setting_not_supported'],
     async handle({ principal, components, params, body, request }) {
-      const { offsets, reason, to, cursor } = body;
-      if (offsets !== undefined && reason !== undefined)
-        throw invalid('reason', 'reason and offsets are mutually exclusive');
+      const { to, cursor } = body;
+      const { runs: selected, ...selection } = selectionOf(body);
       const result = await redriveQueue(components, params.queue, {
+        ...selection,
         principal,
-        reason,
-        errorType: body.error_type,
         groups: body.groups,
         whenFull: body.when_full,
-        selected: offsets && runsOf(offsets),
+        selected,
         to: to === undefined ? undefined : validName(parseQueueName(to), 'to'),
         cursor: cursor === undefined ? undefined : parseCursor(cursor),
       });
@@ -439,16 +434,13 @@ export const queueRoutes: readonly Route[] = [
     permission: 'read',
     administrative: true,
     tag,
-    summary: 'Discard messages by offset',
-    description:
-      'Discards waiting messages without dead-lettering them. Ignores offsets that are leased or not in the queue.',
+    summary: 'Discard messages by offset or key',
+    description: `Discards waiting messages without dead-lettering them, and needs \`offsets\` or \`key\`. Leased and delayed messages stay. ${KEYED_RUN} Such a run takes only the messages that were stored when it began.`,
     body: jsonBody(discardRequest, { example: { offsets: [1] } }),
     response: json('The number of messages discarded.', discardResult),
     errors,
     example: { body: '{"offsets":[1]}' },
-    handle: async ({ components, params, body }) => ({
-      discarded: await discardFromQueue(components, params.queue, runsOf(body.offsets)),
-    }),
+    handle: ({ components, params, body }) => discardMessages(components, params.queue, body),
   }),
   defineRoute({
     id: 'purgeQueue',
@@ -460,7 +452,8 @@ export const queueRoutes: readonly Route[] = [
     tag,
     summary: 'Purge a queue',
     description:
-      'Discards the waiting messages without dead-lettering them. Unacknowledged and delayed messages stay, as do idempotency keys. `configure` allows it too.',
+      'Discards the waiting messages without dead-lettering them. Unacknowledged and delayed messages stay, as do idempotency keys. `configure` allows it too. A body with a selector, such as `key`, is refused.',
+    body: NO_SELECTORS,
     response: json('The number of messages discarded.', purgeResult),
     errors,
     async handle({ components, params, request }) {

@@ -69,6 +69,14 @@ const NEVER_NULL = new Set([
   'fencing_token',
 ]);
 
+const neverNullFields = new WeakSet<object>();
+
+/** Like {@link NEVER_NULL}, for a field whose name has another meaning in other requests. */
+export function neverNull<Field extends z.ZodType>(field: Field): Field {
+  neverNullFields.add(field);
+  return field;
+}
+
 /** Removes the null fields that mean "absent". */
 function withoutNulls(value: unknown, schema: unknown): unknown {
   if (!isFields(value) || !mayHaveNull(value)) return value;
@@ -79,6 +87,7 @@ function withoutNulls(value: unknown, schema: unknown): unknown {
   const mayBeNull = (name: string) =>
     shape[name] instanceof z.ZodOptional &&
     !NEVER_NULL.has(name) &&
+    !neverNullFields.has(shape[name]) &&
     (name !== 'reason' || 'claim' in shape);
   const fields = Object.entries(value).filter(
     ([name, field]) => !(isUnset(name, field) && mayBeNull(name)),

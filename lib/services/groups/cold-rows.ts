@@ -152,7 +152,10 @@ function ignoreStoreError(error: unknown): undefined {
 }
 
 /** No row that starts lower has a message at or above `from`. */
-function lowestRowStart({ totals, needsRecount }: LoadedGroup['state'], from: number): number {
+export function lowestRowStart(
+  { totals, needsRecount }: LoadedGroup['state'],
+  from: number,
+): number {
   return totals.wideRows > 0 || needsRecount ? 0 : Math.max(from - ROW_SPAN, 0);
 }
 

@@ -18,15 +18,19 @@ import {
 } from '../../core/groups/group-view.ts';
 import {
   common,
+  countOf,
+  endOfRuns,
   fromOffset,
   type OffsetRuns,
   offsetsOf,
+  takeLowest,
   without,
 } from '../../core/groups/offset-runs.ts';
 import type { Offset } from '../../core/log/ids.ts';
 import type { Components } from '../components.ts';
 import { coldRowsFrom } from './cold-rows.ts';
 import { type GroupReference, readView, withLanes } from './load-group.ts';
+import type { MessageSearch } from './message-search.ts';
 
 export const DELIVERY_STATUSES = ['ready', 'inflight', 'deferred', 'dead'] as const;
 export type DeliveryStatus = (typeof DELIVERY_STATUSES)[number];
@@ -48,7 +52,19 @@ export interface DeliveryQuery {
   /** The lowest offset to include. */
   readonly from: number;
   readonly limit: number;
+  /** Lists only the messages that it finds. */
+  readonly search?: MessageSearch | undefined;
 }
+
+export interface DeliveryPage {
+  readonly items: readonly Delivery[];
+  readonly hasMore: boolean;
+  /** Set if a search stopped before the page was full: the last offset that it examined. */
+  readonly searchedTo?: number;
+}
+
+/** The deliveries that one request examines for a key. */
+const SEARCHED_MAX = 5_000;
 
 interface Part {
   readonly runs: OffsetRuns;
@@ -58,11 +74,11 @@ interface Part {
 export async function listDeliveries(
   components: Components,
   reference: GroupReference,
-  { status, from, limit }: DeliveryQuery,
-): Promise<{ readonly items: readonly Delivery[]; readonly hasMore: boolean }> {
+  { status, from, limit, search }: DeliveryQuery,
+): Promise<DeliveryPage> {
   const { loaded, view } = await readView(components, reference);
   const isWanted = (one: DeliveryStatus) => status === undefined || status === one;
-  const page = { from, limit: limit + 1 };
+  const page = { from, limit: (search ? SEARCHED_MAX : limit) + 1 };
   const hasClaims = isWanted('inflight') || isWanted('ready');
   const views = hasClaims ? allViews(await withLanes(components, { loaded, view })) : [];
   const parked = isWanted('ready')
@@ -74,6 +90,23 @@ export async function listDeliveries(
   const parts = partsOf(view, views, [...parked, ...dead])
     .filter(({ delivery }) => status === undefined || delivery.status === status)
     .map((part) => ({ ...part, runs: fromOffset(retainedRuns(view, part.runs), from) }));
+  if (search === undefined) return pageOf(parts, limit);
+  const listed = runsOfRows(parts);
+  const examined = takeLowest(listed, SEARCHED_MAX);
+  const found = await search.among(loaded, examined);
+  const result = pageOf(
+    parts.map((part) => ({ ...part, runs: common(part.runs, found.runs) })),
+    limit,
+  );
+  const until = Math.min(
+    found.until,
+    countOf(listed) > SEARCHED_MAX ? endOfRuns(examined) : Number.POSITIVE_INFINITY,
+  );
+  if (result.hasMore || !Number.isFinite(until)) return result;
+  return { ...result, hasMore: true, searchedTo: until - 1 };
+}
+
+function pageOf(parts: readonly Part[], limit: number): DeliveryPage {
   const items = lowest(parts, limit + 1);
   return { items: items.slice(0, limit), hasMore: items.length > limit };
 }

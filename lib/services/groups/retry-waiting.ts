@@ -2,22 +2,21 @@
 
 import { ANYONE } from '../../core/access/permission.ts';
 import { queueSources } from '../../core/dead-letters/dead-end-sources.ts';
-import { type DeliveryRow, rowOffset } from '../../core/groups/delivery-row.ts';
 import { itemsOfRows } from '../../core/groups/group-change.ts';
 import { endOfRuns } from '../../core/groups/offset-runs.ts';
-import type { FailureSelection } from '../../core/groups/plan-redrive.ts';
 import {
   planRetry,
   previewRetry,
   type RetryCounts,
   type RetryCursor,
-  type RetryPage,
   type RetryStep,
+  waitingRows,
 } from '../../core/groups/plan-retry.ts';
 import { withoutProbeWait } from '../../core/push/push-status.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { checkRoutes } from '../dead-letters/check-routes.ts';
+import { describePauses, endPause, type Pauses } from '../fairness/key-pauses.ts';
 import { afterWrite, LogError } from '../shared/log-error.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import {
@@ -27,14 +26,26 @@ import {
   readGroup,
   viewWithoutRows,
 } from './load-group.ts';
+import { cursorAfter, MessageSearch, type Selection } from './message-search.ts';
+import { pageBelow, readRowPage, WAITING_CLASSES } from './row-page.ts';
 import { notifyChange, retryGroupUpdate, saveChange } from './save-change.ts';
 
-export interface RetryRequest extends FailureSelection {
+export interface RetryRequest extends Selection {
   readonly isDryRun?: boolean | undefined;
+  /** The caller may read the messages, and so learn which keys are paused. */
+  readonly namesKeys?: boolean | undefined;
   readonly cursor?: RetryCursor | undefined;
 }
 
-export interface Retried extends RetryCounts {
+/** What a run does to the waits that belong to no single message, as it begins a partition. */
+interface Waits {
+  readonly hasEndedPause: boolean;
+  readonly hasEndedProbeWait: boolean;
+  /** The pauses that a retry without a key leaves. */
+  readonly pauses: Pauses;
+}
+
+export interface Retried extends RetryCounts, Waits {
   /** Whether messages on their last attempt are dropped if they fail. */
   readonly wouldDrop: boolean;
   readonly isTargetPaused: boolean;
@@ -44,6 +55,7 @@ export interface Retried extends RetryCounts {
 
 interface StepRequest extends RetryRequest {
   readonly cursor: RetryCursor;
+  readonly search: MessageSearch;
   /** The rows of each class to read. */
   readonly limit: number;
 }
@@ -51,11 +63,17 @@ interface StepRequest extends RetryRequest {
 interface Step extends RetryStep {
   readonly loaded: LoadedGroup;
   readonly end: number;
+  /** One write could not change all the rows that the step has read. */
+  readonly isCut: boolean;
 }
 
-/** After this long, a request begins no further step. */
-const REQUEST_MS = 1_000;
-/** What a step reads after one that has changed rows, and after one that found none to change. */
+const NO_WAITS: Waits = {
+  hasEndedPause: false,
+  hasEndedProbeWait: false,
+  pauses: { count: 0, keys: [] },
+};
+
+/** What a step reads after one that was cut, and after any other. */
 const ROWS_PER_WRITE = 100;
 const ROWS_PER_SEARCH = 1_000;
 /** An item of a transaction costs two write units, so a run takes about a third of what a DynamoDB partition allows. */
@@ -68,46 +86,78 @@ export async function retryWaiting(
   request: RetryRequest,
 ): Promise<Retried> {
   const { clock } = components;
-  const endMs = clock.elapsedMs() + REQUEST_MS;
+  const search = new MessageSearch(components, request);
   let cursor: RetryCursor = request.cursor ?? { partition: 0 };
-  let total: Retried = { count: 0, lastAttempts: 0, wouldDrop: false, isTargetPaused: false };
+  let total: Retried = {
+    ...NO_WAITS,
+    count: 0,
+    lastAttempts: 0,
+    wouldDrop: false,
+    isTargetPaused: false,
+  };
   let limit = ROWS_PER_SEARCH;
+  async function takeStep(reference: GroupReference): Promise<Step> {
+    const stepRequest = { ...request, cursor, search, limit };
+    if (cursor.left === undefined)
+      total = withWaits(total, await endWaits(components, reference, stepRequest));
+    return await retryGroupUpdate(components, () =>
+      attemptStep(components, reference, stepRequest),
+    );
+  }
   for (;;) {
     const reference = groups[cursor.partition];
     if (reference === undefined) return total;
+    if (!(await search.mayContinue())) return { ...total, cursor };
     const beganMs = clock.elapsedMs();
-    if (beganMs >= endMs) return { ...total, cursor };
-    const step = await takeStep(components, reference, { ...request, cursor, limit }).catch(
-      (error: unknown) => leaveToNextRequest(error, request.isDryRun ? 0 : total.count),
+    const step = await takeStep(reference).catch((error: unknown) =>
+      leaveToNextRequest(error, !request.isDryRun && (total.count > 0 || total.hasEndedPause)),
     );
     if (step === undefined) return { ...total, cursor };
     total = await withStep(components, total, step);
-    limit = step.change ? ROWS_PER_WRITE : ROWS_PER_SEARCH;
+    limit = step.isCut ? ROWS_PER_WRITE : ROWS_PER_SEARCH;
     cursor = cursorAfter(cursor, step);
     if (cursor.left) await rest(components, step, beganMs);
   }
 }
 
-function cursorAfter({ partition }: RetryCursor, { until, end }: Step): RetryCursor {
-  return until >= end ? { partition: partition + 1 } : { partition, left: { from: until, end } };
-}
-
-/** Once a request has made messages due, an error would end the run. The next request can repeat a step that wrote nothing. */
-function leaveToNextRequest(error: unknown, madeDue: number): undefined {
-  if (madeDue === 0) throw error;
+/** Once a request has changed something, an error would end the run. The next request can repeat a step that wrote nothing. */
+function leaveToNextRequest(error: unknown, hasChanged: boolean): undefined {
+  if (!hasChanged) throw error;
   const hadNoEffect =
     error instanceof StoreError ? error.sideEffects === 'none' : error instanceof LogError;
   return hadNoEffect ? undefined : afterWrite(error);
 }
 
-async function takeStep(
+/** A retry with a key ends only that key's waits, and a retry without one ends no pause (SPEC K20, K21). */
+async function endWaits(
   components: Components,
   reference: GroupReference,
   request: StepRequest,
-): Promise<Step> {
-  if (request.cursor.left === undefined && !request.isDryRun)
-    await endProbeWait(components, reference);
-  return await retryGroupUpdate(components, () => attemptStep(components, reference, request));
+): Promise<Waits> {
+  const { hash } = request.search;
+  const hasEndedProbeWait = await endProbeWait(components, reference, request);
+  if (hash === undefined) {
+    const pauses = await describePauses(
+      components,
+      await readGroup(components, reference),
+      request,
+    );
+    return { ...NO_WAITS, hasEndedProbeWait, pauses };
+  }
+  const hasEndedPause = await endPause(components, reference, { ...request, hash });
+  return { ...NO_WAITS, hasEndedProbeWait, hasEndedPause };
+}
+
+function withWaits(total: Retried, waits: Waits): Retried {
+  return {
+    ...total,
+    hasEndedPause: total.hasEndedPause || waits.hasEndedPause,
+    hasEndedProbeWait: total.hasEndedProbeWait || waits.hasEndedProbeWait,
+    pauses: {
+      count: total.pauses.count + waits.pauses.count,
+      keys: [...total.pauses.keys, ...waits.pauses.keys],
+    },
+  };
 }
 
 /** Returns undefined on a conflict. */
@@ -116,16 +166,18 @@ async function attemptStep(
   reference: GroupReference,
   request: StepRequest,
 ): Promise<Step | undefined> {
-  const { cursor, isDryRun, runs, limit } = request;
+  const { cursor, isDryRun, runs, search, limit } = request;
   const loaded = await (isDryRun ? readGroup : loadGroup)(components, reference);
   const { next } = loaded.stream;
   const { from, end } = cursor.left ?? {
     from: 0,
     end: runs ? Math.min(endOfRuns(runs), next) : next,
   };
-  const page = await readPage(components, loaded, { from, end, limit });
+  const read = await readRowPage(components, loaded, { kinds: WAITING_CLASSES, from, end, limit });
   const view = viewWithoutRows(components, loaded);
-  const step = (isDryRun ? previewRetry : planRetry)(view, page, request);
+  const found = await search.inRows(loaded, waitingRows(view, read.rows));
+  const page = { ...pageBelow(read, found.until), end };
+  const step = (isDryRun ? previewRetry : planRetry)(view, page, { runs: found.runs });
   if (step.change) {
     const { revision, push } = loaded.entry;
     const revival = { epoch: loaded.state.epoch, revision, hasTarget: push !== undefined };
@@ -134,16 +186,21 @@ async function attemptStep(
     notifyChange(components, reference);
     components.metrics.retriedMessages.add(step.count);
   }
-  return { ...step, loaded, end };
+  return { ...step, loaded, end, isCut: step.until < page.until };
 }
 
-async function endProbeWait(components: Components, reference: GroupReference): Promise<void> {
+/** Returns whether a probe was waiting. */
+function endProbeWait(
+  components: Components,
+  reference: GroupReference,
+  { search, isDryRun }: StepRequest,
+): Promise<boolean> {
   const { push, clock } = components;
-  await retryOnConflict('push target', async () => {
-    const { entry } = await loadGroup(components, reference);
-    if (entry.push === undefined || entry.push.paused) return true;
-    const status = withoutProbeWait(await push.status(entry), clock.nowMs());
-    if (status === undefined) return true;
+  return retryOnConflict('push target', async () => {
+    const { entry } = await (isDryRun ? readGroup : loadGroup)(components, reference);
+    if (entry.push === undefined || entry.push.paused) return false;
+    const status = withoutProbeWait(await push.status(entry), clock.nowMs(), search.hash);
+    if (status === undefined || isDryRun) return status !== undefined;
     const change = { target: entry.push, status, expected: entry.revision };
     if (!(await push.saveTarget(entry, change))) return undefined;
     notifyChange(components, reference);
@@ -151,27 +208,10 @@ async function endProbeWait(components: Components, reference: GroupReference): 
   });
 }
 
-async function readPage(
-  { groups }: Components,
-  { entry }: LoadedGroup,
-  { from, end, limit }: Readonly<Record<'from' | 'end' | 'limit', number>>,
-): Promise<RetryPage> {
-  const rows = new Map<number, DeliveryRow>();
-  let until = end;
-  // In this order, a row that is parked meanwhile is not missed.
-  for (const kind of ['open', 'parked'] as const) {
-    const page = await groups.rows(entry, { kind, from, limit });
-    for (const row of page) rows.set(rowOffset(row), row);
-    const last = page[limit - 1];
-    if (last) until = Math.min(until, rowOffset(last) + 1);
-  }
-  const covered = [...rows.values()].filter((row) => rowOffset(row) < until);
-  return { rows: covered.sort((a, b) => rowOffset(a) - rowOffset(b)), until, end };
-}
-
 async function withStep(components: Components, total: Retried, step: Step): Promise<Retried> {
   const isFirstAtRisk = total.lastAttempts === 0 && step.lastAttempts > 0;
   return {
+    ...total,
     count: total.count + step.count,
     lastAttempts: total.lastAttempts + step.lastAttempts,
     wouldDrop: isFirstAtRisk ? await dropsDead(components, step.loaded) : total.wouldDrop,

@@ -21,12 +21,31 @@ export function pacedMap<Item, Result>(
 
 /** The work yields wherever it may be paused. */
 export async function paced<Result>(clock: Clock, work: Iterator<void, Result>): Promise<Result> {
-  let endMs = clock.elapsedMs() + SLICE_MS;
+  const pacer = new Pacer(clock);
   for (;;) {
     const step = work.next();
     if (step.done) return step.value;
-    if (clock.elapsedMs() < endMs) continue;
-    await clock.wait(0, new AbortController().signal);
-    endMs = clock.elapsedMs() + SLICE_MS;
+    if (pacer.isDue()) await pacer.yieldIfDue();
+  }
+}
+
+/** For a loop that awaits only a store. A folder answers without a turn of the event loop. */
+export class Pacer {
+  readonly #clock: Clock;
+  #endMs: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#endMs = clock.elapsedMs() + SLICE_MS;
+  }
+
+  isDue(): boolean {
+    return this.#clock.elapsedMs() >= this.#endMs;
+  }
+
+  async yieldIfDue(): Promise<void> {
+    if (!this.isDue()) return;
+    await this.#clock.wait(0, new AbortController().signal);
+    this.#endMs = this.#clock.elapsedMs() + SLICE_MS;
   }
 }

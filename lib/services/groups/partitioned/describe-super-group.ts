@@ -86,12 +86,22 @@ export interface SuperDeliveryQuery extends Omit<DeliveryQuery, 'from'> {
   readonly after?: { readonly partition: number; readonly offset: number };
 }
 
+/** The highest offset that `start_after` takes. */
+const PARTITION_END = 10 ** 15 - 1;
+
+export interface SuperDeliveryPage {
+  readonly items: readonly PartitionDelivery[];
+  readonly hasMore: boolean;
+  /** Set if a search stopped before the page was full. */
+  readonly searchedTo?: SuperDeliveryQuery['after'];
+}
+
 /** Lists deliveries by partition, then by offset. */
 export async function listSuperDeliveries(
   components: Components,
   reference: SuperGroupReference,
   { after, limit, ...query }: SuperDeliveryQuery,
-): Promise<{ readonly items: readonly PartitionDelivery[]; readonly hasMore: boolean }> {
+): Promise<SuperDeliveryPage> {
   const { all } = await requireWholeGroup(components, reference);
   const items: PartitionDelivery[] = [];
   for (const { number, reference: one } of all.slice(after?.partition ?? 0)) {
@@ -105,7 +115,12 @@ export async function listSuperDeliveries(
     });
     if (left === 0 && page.items.length > 0) return { items, hasMore: true };
     items.push(...page.items.map((item) => ({ ...item, partition: number })));
+    if (page.searchedTo !== undefined)
+      return { items, hasMore: true, searchedTo: { partition: number, offset: page.searchedTo } };
     if (page.hasMore) return { items, hasMore: true };
+    const isLast = number === all.length - 1;
+    if (query.search && !isLast && !(await query.search.mayContinue()))
+      return { items, hasMore: true, searchedTo: { partition: number, offset: PARTITION_END } };
   }
   return { items, hasMore: false };
 }

@@ -1,12 +1,10 @@
-/** Seek, redrive and leave across all partitions of a group (SPEC S12, S16). */
-import type { RedriveSelection } from '../../../core/groups/plan-redrive.ts';
+/** Seek and leave across all partitions of a group (SPEC S12, S16). */
 import type { Placement } from '../../../core/log/position-warnings.ts';
 import type { Components } from '../../components.ts';
 import type { StartRequest } from '../../read/locate-start.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { afterWrite } from '../../shared/log-error.ts';
 import { type LeaveRequest, leaveGroup } from '../leave-group.ts';
-import { type Redriven, redriveGroup } from '../redrive-group.ts';
 import { seekGroup } from '../seek-group.ts';
 import {
   loadFirstGroup,
@@ -30,21 +28,6 @@ export async function seekSuperGroup(
   return await inWaves(all, async (partition) => {
     return { partition, ...(await seekGroup(components, partition.reference, to)) };
   }).catch(afterWrite);
-}
-
-export async function redriveSuperGroup(
-  components: Components,
-  reference: SuperGroupReference,
-  selection: Omit<RedriveSelection, 'runs'>,
-): Promise<Redriven> {
-  const { all } = await requireWholeGroup(components, reference);
-  const counts = await inWaves(all, (one) =>
-    redriveGroup(components, one.reference, selection),
-  ).catch(afterWrite);
-  return {
-    count: counts.reduce((sum, { count }) => sum + count, 0),
-    isOutOfOrder: counts.some(({ isOutOfOrder }) => isOutOfOrder),
-  };
 }
 
 /** Returns false if the member is not registered in any partition. */
