@@ -14,13 +14,16 @@ import {
   type WithFailureSetting,
   warnOfCallback,
 } from './group-settings.ts';
+import { countErrors, type ErrorCounts, type ErrorOptions } from './internal/count-errors.ts';
 import { type Preview, previewChange } from './internal/preview.ts';
+import { type Retried, type RetryNowOptions, retryWaiting } from './internal/retry-waiting.ts';
 import {
-  type Retried,
-  type RetryNowOptions,
-  retryWaiting,
-  type WaitingOptions,
-} from './internal/retry-waiting.ts';
+  checkedSelection,
+  countOfRun,
+  explainUnknownKey,
+  type KeySelector,
+  type SearchControls,
+} from './internal/selection.ts';
 import type { Warning } from './options.ts';
 import { type Position, writePosition } from './position.ts';
 import { type HandlerError, Push, type PushStatus } from './push.ts';
@@ -62,7 +65,7 @@ export interface Delivery {
   readonly due?: number;
 }
 
-export interface DeadSelection {
+export interface DeadSelection extends KeySelector, SearchControls {
   readonly reason?: string;
   /** An `error_type` of {@link Group.errors}. */
   readonly errorType?: string;
@@ -70,30 +73,7 @@ export interface DeadSelection {
   readonly offsets?: readonly number[];
 }
 
-function selectionBody({ errorType, ...others }: DeadSelection): object {
-  return { error_type: errorType, ...others };
-}
-
-export interface ErrorCounts {
-  /** The most frequent first, each with the reason and error of one of its messages. */
-  readonly items: readonly {
-    /** The class of the handler's error, or else the reason. */
-    readonly error_type: string;
-    readonly count: number;
-    /** With `waiting`, when the first of them is due, in epoch milliseconds. */
-    readonly next_due_at?: number;
-    readonly reason: string;
-    readonly error?: HandlerError;
-  }[];
-  /** In a queue, the dead letters of groups, by the group that they died in. */
-  readonly groups?: readonly {
-    readonly stream: string;
-    readonly group: string;
-    readonly count: number;
-  }[];
-  /** Whether further messages are not in these counts. */
-  readonly has_more: boolean;
-}
+export type { ErrorCounts };
 
 export interface GroupInfo extends GroupEntry, GroupDescription {
   readonly settings: GroupEntry['settings'];
@@ -192,9 +172,9 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
     await askGroup(this.#context, { method: 'POST', steps: ['seek'], body }, ignored);
   }
 
-  /** Counts the dead messages by error type. */
-  errors(options?: WaitingOptions): Promise<ErrorCounts> {
-    return this.#resource.at('errors').call('GET', { query: { waiting: options?.waiting } });
+  /** Counts the dead messages by error type, and with `keys` by key. */
+  errors(options?: ErrorOptions): Promise<ErrorCounts> {
+    return countErrors(this.#resource, options);
   }
 
   /** Ends the backoff or nack delay of waiting messages, each at most once: all, or the selected ones. They keep their attempts. */
@@ -204,30 +184,41 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
 
   /** Requeues dead messages: all, or the selected ones. Returns the count. */
   redrive(which: DeadSelection = {}): Promise<number> {
-    return askGroup(
-      this.#context,
-      { method: 'POST', steps: ['redrive'], body: selectionBody(which) },
-      (bytes) => Number(parseText(bytes).redriven),
-    );
+    return this.#takeDead('redrive', which);
   }
 
   /** Finishes dead messages without delivering them. Selects like {@link redrive}, and returns the count. */
   discard(which: DeadSelection = {}): Promise<number> {
-    return askGroup(
-      this.#context,
-      { method: 'POST', steps: ['discard'], body: selectionBody(which) },
-      (bytes) => Number(parseText(bytes).discarded),
-    );
+    return this.#takeDead('discard', which);
+  }
+
+  async #takeDead(action: 'redrive' | 'discard', which: DeadSelection): Promise<number> {
+    const { errorType, onProgress: _, signal: __, ...others } = checkedSelection(which);
+    const send = (cursor: string | undefined) =>
+      askGroup(
+        this.#context,
+        { method: 'POST', steps: [action], body: { error_type: errorType, ...others, cursor } },
+        (bytes) => {
+          const part = parseText(bytes);
+          return { count: Number(part.redriven ?? part.discarded), cursor: part.cursor };
+        },
+      );
+    return await countOfRun(send, which);
   }
 
   /** Sorted by partition, then offset. */
-  deliveries(
-    options: { readonly status?: Delivery['status'] } & Omit<ListOptions, 'prefix'> = {},
+  async *deliveries(
+    options: { readonly status?: Delivery['status'] } & Omit<ListOptions, 'prefix'> &
+      KeySelector &
+      Pick<SearchControls, 'onProgress'> = {},
   ): AsyncGenerator<Delivery, void, void> {
-    return this.#resource
-      .at('deliveries')
-      .list(options, ({ partition, offset }) =>
-        partition === undefined ? `${offset}` : `${partition}-${offset}`,
-      );
+    const { onProgress, ...query } = checkedSelection(options);
+    const cursorOf = ({ partition, offset }: Delivery) =>
+      partition === undefined ? `${offset}` : `${partition}-${offset}`;
+    try {
+      yield* this.#resource.at('deliveries').list(query, cursorOf, onProgress);
+    } catch (error) {
+      explainUnknownKey(error);
+    }
   }
 }

@@ -34,6 +34,13 @@ interface Call {
   readonly decode?: typeof parseText;
 }
 
+interface Page<Item> {
+  readonly items: readonly Item[];
+  readonly has_more: boolean;
+  /** Set if a search has passed further items without listing them. */
+  readonly next_start_after?: number | string;
+}
+
 const PAGE_ITEMS_MAX = 1_000;
 
 export class Resource {
@@ -96,19 +103,24 @@ export class Resource {
   async *list<Item>(
     options: ListOptions,
     cursorOf: (item: Item) => string = (item) => asFields(item)['name'] as string,
+    onProgress?: (count: number) => void,
   ): Listing<Item> {
+    let count = 0;
     let query = apiFields(options);
     let { limit: left = Number.POSITIVE_INFINITY } = options;
     checkNumbers('limit', left, this.tools.warn);
     while (left > 0) {
-      const page = await this.call<{ items: Item[]; has_more: boolean }>('GET', {
+      const page = await this.call<Page<Item>>('GET', {
         query: { ...query, limit: Math.min(left, PAGE_ITEMS_MAX) },
       });
       yield* page.items;
+      count += page.items.length;
+      onProgress?.(count);
       const last = page.items.at(-1);
-      if (!page.has_more || last === undefined) return;
+      const next = page.next_start_after ?? (last && cursorOf(last));
+      if (!page.has_more || next === undefined) return;
       left -= page.items.length;
-      query = { ...query, start_after: cursorOf(last) };
+      query = { ...query, start_after: next };
     }
   }
 

@@ -40,3 +40,8 @@ export function timingText({ at, every, cron, timezone }: ScheduleEntry): string
   if (every) return `every ${every}`;
   return at === undefined ? 'unknown' : 'once';
 }
+
+/** Keys are quoted, so that none can pass for the absence of a key or for another column. */
+export function keyText(key: string | null): string {
+  return key === null ? '(no key)' : JSON.stringify(key);
+}

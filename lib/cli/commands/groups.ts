@@ -1,12 +1,12 @@
 /** `varve groups`: settings, lag, dead messages and positions of consumer groups. */
 
 import type { Command } from 'commander';
-import type { Client, RetryNowOptions } from '../../client/connect.ts';
+import type { Client } from '../../client/connect.ts';
 import type { Group } from '../../client/group.ts';
-import { errorText, exampleText } from '../../health/diagnosis.ts';
+import { errorText } from '../../health/diagnosis.ts';
 import { collect, loadEach, optional } from '../../health/loading.ts';
 import { groupRetriesText, shownSettings } from '../../health/setting-text.ts';
-import { leftBehindNote } from '../../health/units.ts';
+import { keyText, leftBehindNote } from '../../health/units.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
@@ -16,6 +16,7 @@ import {
   position,
   withDeadLetters,
   withDeadSelection,
+  withKey,
   withSet,
   withYes,
 } from '../shared/arguments.ts';
@@ -24,10 +25,12 @@ import type { Context } from '../shared/context.ts';
 import { withFairness, withRateSetting } from '../shared/fairness.ts';
 import { withFilter } from '../shared/filter-flags.ts';
 import { updateGuarded, withGuard } from '../shared/guard-removals.ts';
+import { progressLines, runChanging } from '../shared/progress.ts';
 import { warnOfSettings } from '../shared/warn-first.ts';
+import { explainEmptySelection, printErrorCounts, withErrorFlags } from './errors.ts';
 import { bodyPreview } from './read.ts';
 import { receive, withReceive } from './receive.ts';
-import { explainOlder, retry, withRetry, withWaiting } from './retry.ts';
+import { retrySelected, withRetry } from './retry.ts';
 
 type GroupOf = (stream: string, name: string, client?: Client) => Group;
 
@@ -39,6 +42,7 @@ const EXAMPLES = [
   'dead orders billing',
   'errors orders billing',
   'redrive orders billing --offsets 17,42',
+  'redrive orders billing --key acme',
   'retry orders billing --error-type TimeoutError --dry-run',
   'seek orders billing 1h',
 ];
@@ -87,6 +91,7 @@ export function addGroups(program: Command, context: Context): void {
       ),
     );
   addSettings(groups, context, group);
+  addDeadListing(groups, context, group);
   addRecovery(groups, context, group);
   groups.hook('postAction', async (_, command) => {
     const [stream = '', name = ''] = command.args;
@@ -162,14 +167,16 @@ function addSettings(groups: Command, context: Context, group: GroupOf): void {
     });
 }
 
-function addRecovery(groups: Command, context: Context, group: GroupOf): void {
-  groups
-    .command('dead <stream> <group>')
+function addDeadListing(groups: Command, context: Context, group: GroupOf): void {
+  withKey(groups.command('dead <stream> <group>'))
     .description('list dead messages and why they failed')
     .option('--limit <count>', 'list at most this many', integer)
     .option('--no-bodies', 'omit keys and bodies, which take a request for each')
     .action(async (stream, name, { bodies, ...options }) => {
-      const dead = await collect(group(stream, name).deliveries({ ...options, status: 'dead' }));
+      const onProgress = progressLines(context, 'found');
+      const dead = await collect(
+        group(stream, name).deliveries({ ...options, status: 'dead', onProgress }),
+      );
       const { partitions } = await group(stream, name).info();
       const rows = await loadEach(dead, undefined, async (delivery) => {
         const source =
@@ -187,8 +194,11 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
         `${partitions ? 'partition ' : ''}offset attempt reason failed=failed_at key body=preview${dead.some(({ error }) => error) ? ' error=detail' : ''}`,
       );
     });
-  withWaiting(groups.command('errors <stream> <group>'))
-    .description('count dead messages by error type')
+}
+
+function addRecovery(groups: Command, context: Context, group: GroupOf): void {
+  withErrorFlags(groups.command('errors <stream> <group>'))
+    .description('count dead messages by error type and by key')
     .action((stream, name, options) => printErrorCounts(context, group(stream, name), options));
   withRetry(groups.command('retry <stream> <group>')).action((stream, name, options) =>
     retrySelected(context, group(stream, name), options),
@@ -196,15 +206,20 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
   withDeadSelection(groups.command('redrive <stream> <group>'))
     .description('deliver dead messages again, by default all')
     .action(async (stream, name, options) => {
-      const redriven = await group(stream, name).redrive(options);
+      const redriven = await runChanging(context, 'redriven', (controls) =>
+        group(stream, name).redrive({ ...options, ...controls }),
+      );
       await context.print({ redriven });
       if (redriven === 0) await explainEmptySelection(context, group(stream, name), options);
     });
   withYes(withDeadSelection(groups.command('discard <stream> <group>')))
     .description('finish dead messages without delivering them, by default all')
     .action(async (stream, name, { yes, ...options }) => {
-      await context.confirm(`Discard dead messages of ${name}?`, yes);
-      const discarded = await group(stream, name).discard(options);
+      const which = options.key === undefined ? '' : ` with the key ${keyText(options.key)}`;
+      await context.confirm(`Discard dead messages of ${name}${which}?`, yes);
+      const discarded = await runChanging(context, 'discarded', (controls) =>
+        group(stream, name).discard({ ...options, ...controls }),
+      );
       await context.print({ discarded });
       if (discarded === 0) await explainEmptySelection(context, group(stream, name), options);
     });
@@ -229,53 +244,6 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
 /** A description needs `read`, which a caller that changes the group need not have (SPEC A20). */
 function unlessForbidden<Value>(request: Promise<Value>): Promise<Value | undefined> {
   return request.catch((error) => (error.code === 'forbidden' ? undefined : Promise.reject(error)));
-}
-
-export async function printErrorCounts(
-  context: Context,
-  source: Pick<Group, 'errors'>,
-  { waiting }: { readonly waiting?: true },
-): Promise<void> {
-  const { items, has_more } = await (waiting
-    ? source.errors({ waiting }).catch(explainOlder)
-    : source.errors());
-  const rows = items.map((item) => ({ ...item, example: exampleText(item) }));
-  await context.list(rows, `count error_type ${waiting ? 'next_due=next_due_at ' : ''}example`);
-  if (has_more)
-    context.warn(`further ${waiting ? 'waiting' : 'dead'} messages are not in these counts`);
-  if (waiting || items.length > 0 || context.options.json) return;
-  const retries = await source.errors({ waiting: true }).catch(() => undefined);
-  if (retries?.items.length)
-    context.warn('some messages wait for a retry; add --waiting to count them');
-}
-
-export async function retrySelected(
-  context: Context,
-  source: Pick<Group, 'errors' | 'retry'>,
-  options: RetryNowOptions,
-): Promise<void> {
-  const { retried } = await retry(context, source, options);
-  const waiting = { errors: () => source.errors({ waiting: true }) };
-  if (retried === 0) await explainEmptySelection(context, waiting, options);
-}
-
-/** For a selection that matched nothing. It is only advice, so it never fails the command. */
-export async function explainEmptySelection(
-  context: Context,
-  source: Pick<Group, 'errors'>,
-  { errorType, reason }: { readonly errorType?: string; readonly reason?: string },
-): Promise<void> {
-  // For a script, selecting nothing is routine.
-  if (reason !== undefined && !context.options.json)
-    context.warn('no message was selected; --reason must equal the whole reason, not a part of it');
-  if (errorType === undefined) return;
-  const counts = await source.errors().catch(() => undefined);
-  const types = counts?.items.map(({ error_type }) => error_type) ?? [];
-  if (types.length === 0 || types.includes(errorType)) return;
-  const names = types.map((type) => JSON.stringify(type)).join(', ');
-  context.warn(
-    `--error-type ${JSON.stringify(errorType)} selected no message; the types are ${names}${counts?.has_more ? ', and possibly others' : ''}`,
-  );
 }
 
 function withSettings(command: Command): Command {

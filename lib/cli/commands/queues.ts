@@ -2,9 +2,19 @@
 
 import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
-import type { Queue, QueueSettings, Redriven, RedriveOptions } from '../../client/queue.ts';
+import type {
+  DiscardOptions,
+  GetOptions,
+  Queue,
+  QueueSettings,
+  Redriven,
+  RedriveOptions,
+} from '../../client/queue.ts';
+import { discardText } from '../../health/discard-text.ts';
+import { optional } from '../../health/loading.ts';
 import { destinationsText, noReturnAdvice } from '../../health/redriven.ts';
 import { effectiveValues, queueRetriesText, shownSettings } from '../../health/setting-text.ts';
+import { keyText, plural } from '../../health/units.ts';
 import {
   byteSize,
   commandGroup,
@@ -14,9 +24,12 @@ import {
   integers,
   milliseconds,
   numberOrText,
+  refusingKey,
+  UsageError,
   withDeadLetters,
   withDeadSelection,
   withIdempotencyWindow,
+  withKey,
   withSet,
   withYes,
 } from '../shared/arguments.ts';
@@ -25,11 +38,12 @@ import type { Context } from '../shared/context.ts';
 import { confirmRemoval, delayedField } from '../shared/delayed-look.ts';
 import { withFairness, withRateSetting } from '../shared/fairness.ts';
 import { updateGuarded, withGuard } from '../shared/guard-removals.ts';
+import { progressLines, runChanging } from '../shared/progress.ts';
 import { warnOfSettings } from '../shared/warn-first.ts';
-import { explainEmptySelection, printErrorCounts, retrySelected } from './groups.ts';
+import { explainEmptySelection, printErrorCounts, withErrorFlags } from './errors.ts';
 import { messageLines } from './read.ts';
 import { receive, withReceive } from './receive.ts';
-import { withRetry, withWaiting } from './retry.ts';
+import { retrySelected, withRetry } from './retry.ts';
 
 const EXAMPLES = [
   'create jobs --backoff 10s --max-attempts 5 --dead-letter-queue failed',
@@ -37,12 +51,15 @@ const EXAMPLES = [
   'info jobs',
   'receive jobs --max 10 --ack',
   'get failed --max 10',
+  'get jobs --key acme --max 10',
   'errors failed',
   'redrive failed --reason delivery_limit',
   'redrive failed --groups',
   'errors jobs --waiting',
   'retry jobs --error-type TimeoutError',
+  'retry jobs --key acme',
   'discard failed --offsets 17,42',
+  'discard jobs --key acme --dry-run',
 ];
 
 export function addQueues(program: Command, context: Context): void {
@@ -97,8 +114,8 @@ export function addQueues(program: Command, context: Context): void {
       const shown = { ...rest, settings: shownSettings(values), ...(retries && { retries }) };
       await context.print(context.options.json ? info : shown);
     });
-  withWaiting(queues.command('errors <queue>'))
-    .description('count the dead letters by error type')
+  withErrorFlags(queues.command('errors <queue>'))
+    .description('count the dead letters by error type and by key')
     .action((name, options) => printErrorCounts(context, queue(name), options));
   withRetry(queues.command('retry <queue>')).action((name, options) =>
     retrySelected(context, queue(name), options),
@@ -147,20 +164,17 @@ function skipAdvice(reason: string): string {
 }
 
 async function redrive(context: Context, name: string, options: RedriveOptions): Promise<void> {
-  let [moved, shownMs] = [0, performance.now()];
-  const show = () => {
-    if (moved > 0) context.host.stderr.write(`${moved} redriven so far\n`);
-    shownMs = performance.now();
-  };
+  let moved = 0;
+  const show = progressLines(context, 'redriven');
   const onProgress = ({ redriven }: Redriven) => {
     moved = redriven;
-    if (performance.now() - shownMs >= 1_000) show();
+    show(moved);
   };
   const total = await context.client
     .queue(name)
     .redrive({ ...options, onProgress })
     .catch((error) => {
-      show();
+      if (moved > 0) context.host.stderr.write(`${moved} redriven so far\n`);
       throw error;
     });
   const { redriven, skipped, skips = [] } = total;
@@ -174,19 +188,58 @@ async function redrive(context: Context, name: string, options: RedriveOptions):
     throw new ClientError('the redrive is incomplete', { code: 'queue_full', retryable: true });
 }
 
+async function get(context: Context, name: string, options: GetOptions): Promise<void> {
+  const queue = context.client.queue(name);
+  const messages = await queue.get({ ...options, onProgress: progressLines(context, 'found') });
+  await context.write(messageLines(context, messages));
+  const listsRetries = options.key !== undefined || options.fromOffset !== undefined;
+  if (messages.length > 0 || listsRetries || context.options.json) return;
+  const { retrying = 0 } = (await optional(queue.describe())) ?? {};
+  if (retrying > 0)
+    context.warn(
+      `the queue has ${plural(retrying, 'message')} waiting for a retry; add --from-offset 0 to include such messages`,
+    );
+}
+
+async function discard(
+  context: Context,
+  name: string,
+  { yes, ...options }: DiscardOptions & { readonly yes?: boolean },
+): Promise<void> {
+  const { key, offsets, dryRun = false } = options;
+  if (key === undefined && offsets === undefined)
+    throw new UsageError(
+      'give --key or --offsets; "varve queues purge" discards every waiting message',
+    );
+  const queue = context.client.queue(name);
+  const which = offsets ? `${offsets.length} of the messages` : 'the waiting messages';
+  const withTheKey = key === undefined ? '' : ` with the key ${keyText(key)}`;
+  if (!dryRun) await context.confirm(`Discard ${which} of ${name}${withTheKey}?`, yes);
+  const discarded = dryRun
+    ? await queue.discard({ ...options, onProgress: progressLines(context, 'counted') })
+    : await runChanging(context, 'discarded', (controls) =>
+        queue.discard({ ...options, ...controls }),
+      );
+  const plain = dryRun ? `This would discard ${plural(discarded, 'waiting message')}.` : undefined;
+  await context.print(
+    { discarded },
+    key === undefined ? plain : discardText(discarded, key, dryRun),
+  );
+}
+
 function addRemovals(queues: Command, context: Context): void {
-  queues
-    .command('get <queue>')
+  withKey(queues.command('get <queue>'))
     .description('show the next waiting messages')
     .option('--max <count>', 'show at most this many', integer, 1)
-    .option('--from-offset <offset>', 'page by offset, starting at this one', integer)
+    .option(
+      '--from-offset <offset>',
+      'page by offset from this one, including the messages that wait for a retry',
+      integer,
+    )
     .option('--remove', 'also remove them')
-    .action(async (name, { remove, ...page }) => {
-      const messages = await context.client
-        .queue(name)
-        .get({ ...page, mode: remove ? 'remove' : 'peek' });
-      await context.write(messageLines(context, messages));
-    });
+    .action((name, { remove, ...page }) =>
+      get(context, name, { ...page, mode: remove ? 'remove' : 'peek' }),
+    );
   withDeadSelection(queues.command('redrive <queue>'))
     .description('move dead letters back to the queues they died in, by default all')
     .option('--to <queue>', 'move them to this queue instead')
@@ -199,14 +252,12 @@ function addRemovals(queues: Command, context: Context): void {
     .action((name, { wait = 5_000, ...options }) =>
       redrive(context, name, { ...options, waitMs: wait }),
     );
-  withYes(queues.command('discard <queue>'))
-    .description('discard single waiting messages')
-    .requiredOption('--offsets <list>', 'their comma-separated offsets', integers)
-    .action(async (name, { yes, offsets }) => {
-      await context.confirm(`Discard ${offsets.length} of the messages of ${name}?`, yes);
-      await context.print({ discarded: await context.client.queue(name).discard({ offsets }) });
-    });
-  withYes(queues.command('purge <queue>'))
+  withYes(withKey(queues.command('discard <queue>')))
+    .description('discard the waiting messages with a key or with offsets, without dead letters')
+    .option('--offsets <list>', 'only these comma-separated offsets', integers)
+    .option('--dry-run', 'only count them')
+    .action((name, options) => discard(context, name, options));
+  withYes(refusingKey(queues.command('purge <queue>')))
     .description('discard the waiting messages; only delete is sure to erase them')
     .action(async (name, { yes }) => {
       await confirmRemoval(context, `Discard the waiting messages of ${name}?`, {

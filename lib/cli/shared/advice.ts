@@ -73,6 +73,8 @@ function commandFor(kind: Kind, { path, args }: Invocation): string {
   const name = shellWord(args[0]);
   if (kind === 'queue' && /^(?:read|tail)$/.test(path.join()))
     return `show its messages with "varve queues get ${name}"`;
+  if (kind === 'queue' && path.join() === 'trace')
+    return `list its waiting messages with "varve queues get ${name} --max 10", and --key KEY or --from-offset 0`;
   if (kind === 'stream' && path.join(' ') === 'queues get') return `use "varve read ${name}"`;
   return `see "varve ${kind.replace(' ', '-')}s --help"`;
 }

@@ -1,6 +1,6 @@
 /** Parsers and help text shared by the commands. */
 
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseByteSize } from '../../core/log/byte-size.ts';
 import { parseDuration } from '../../core/log/duration.ts';
 
@@ -104,8 +104,30 @@ function jsonOrText(text: string): unknown {
   }
 }
 
+export function withKey(command: Command): Command {
+  return command.option('-k, --key <key>', 'only the messages with exactly this key', oneKey);
+}
+
+/** An unset shell variable gives an empty key, which must not select everything. */
+function oneKey(key: string, earlier: string | undefined): string {
+  if (key === '') throw new InvalidArgumentError('Expected a key that is not empty.');
+  if (earlier !== undefined)
+    throw new InvalidArgumentError('Expected one key; run the command once for each.');
+  return key;
+}
+
+/** For `purge`. Without it, the error would not name the command that takes a key. */
+export function refusingKey(command: Command): Command {
+  const refuse = (): never => {
+    throw new InvalidArgumentError(
+      'A purge removes every message; for one key of a queue, use "varve queues discard --key".',
+    );
+  };
+  return command.addOption(new Option('-k, --key <key>').argParser(refuse).hideHelp());
+}
+
 export function withDeadSelection(command: Command): Command {
-  return command
+  return withKey(command)
     .option('--offsets <list>', 'only these comma-separated offsets', integers)
     .option('--reason <text>', 'only those that failed for exactly this reason')
     .option('--error-type <type>', 'only those that `errors` counts under this type');

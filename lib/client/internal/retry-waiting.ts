@@ -1,8 +1,10 @@
 /** Makes the waiting messages of a group or queue due now, one bounded request after another (SPEC S29, S30). */
 import { requireObject } from '../options.ts';
 import type { Resource } from '../resource.ts';
+import { type Continued, checkedSelection, type KeySelector, responsesOf } from './selection.ts';
 
-export interface RetryNowOptions {
+/** With a `key`, the retry also ends that key's pause. */
+export interface RetryNowOptions extends KeySelector {
   readonly reason?: string;
   /** An `error_type` of `errors({ waiting: true })`. */
   readonly errorType?: string;
@@ -24,32 +26,50 @@ export interface Retried {
   readonly would_drop: boolean;
   /** Nothing is pushed until the target is resumed. */
   readonly target_paused?: true;
-}
-
-export interface WaitingOptions {
-  /** Counts the messages that wait for a backoff or a nack's delay instead. */
-  readonly waiting?: boolean;
+  /** The push target's wait for a probe has ended. With `key`, that key's wait. */
+  readonly target_wait_ended?: true;
+  /** The pause of `key` has ended. */
+  readonly pause_ended?: true;
+  /** Without `key`: the keys whose messages still wait for a pause. A retry with the key ends it. */
+  readonly still_paused?: {
+    readonly count: number;
+    /** Those that `top_keys` names, each with the end of its pause. Empty for a caller without `read`. */
+    readonly keys: readonly { readonly key: string; readonly ready_at: number }[];
+  };
 }
 
 /** A request that may have had an effect is not resent, because its messages may have failed again since. */
 export async function retryWaiting(owner: Resource, options: RetryNowOptions): Promise<Retried> {
-  const { onProgress, signal, ...fields } = requireObject(options, 'options', '{ offsets: [17] }');
-  let total: Retried = { retried: 0, last_attempt: 0, would_drop: false };
-  let cursor: string | undefined;
-  do {
-    signal?.throwIfAborted();
-    const part = await owner.at('retry').call<Retried & { readonly cursor?: string }>('POST', {
+  const { onProgress, signal, ...fields } = checkedSelection(
+    requireObject(options, 'options', '{ offsets: [17] }'),
+  );
+  const send = (cursor: string | undefined) =>
+    owner.at('retry').call<Retried & Continued>('POST', {
       body: { ...fields, cursor },
       once: !fields.dryRun,
     });
-    cursor = part.cursor;
-    total = {
-      retried: total.retried + part.retried,
-      last_attempt: total.last_attempt + part.last_attempt,
-      would_drop: total.would_drop || part.would_drop,
-      ...((total.target_paused || part.target_paused) && { target_paused: true }),
-    };
+  let total: Retried = { retried: 0, last_attempt: 0, would_drop: false };
+  for await (const part of responsesOf(send, signal)) {
+    total = sumOf(total, part);
     onProgress?.(total);
-  } while (cursor !== undefined);
+  }
   return total;
+}
+
+function sumOf(total: Retried, part: Retried): Retried {
+  const paused = [total, part].flatMap(({ still_paused: some }) => some ?? []);
+  return {
+    retried: total.retried + part.retried,
+    last_attempt: total.last_attempt + part.last_attempt,
+    would_drop: total.would_drop || part.would_drop,
+    ...((total.target_paused || part.target_paused) && { target_paused: true }),
+    ...((total.target_wait_ended || part.target_wait_ended) && { target_wait_ended: true }),
+    ...((total.pause_ended || part.pause_ended) && { pause_ended: true }),
+    ...(paused.length > 0 && {
+      still_paused: {
+        count: paused.reduce((sum, { count }) => sum + count, 0),
+        keys: paused.flatMap(({ keys }) => keys),
+      },
+    }),
+  };
 }

@@ -1,0 +1,105 @@
+/** Checks the key of a selection, and repeats a request for as long as it returns a cursor (SPEC S34, S35). */
+import { asFields } from '../../wire/fields.ts';
+import { ClientError, invalid } from '../client-error.ts';
+import { rejectNull } from '../options.ts';
+
+export interface KeySelector {
+  /** Only the messages with exactly this key. It is refused if it is empty, null or `undefined`, so that it never selects all. */
+  readonly key?: string;
+}
+
+/** A search for a key reads messages, and can take many requests. */
+export interface SearchControls {
+  /** Gets the number of messages so far after each request. */
+  readonly onProgress?: (count: number) => void;
+  /** Ends the run after its current request, and rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+}
+
+export interface Continued {
+  readonly cursor?: string | undefined;
+}
+
+/** A half of a surrogate pair, which a URL would turn into another character. */
+const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
+
+/** JSON and query strings omit `undefined`, so only the client can see such a key. */
+export function checkedSelection<Options extends KeySelector>(options: Options): Options {
+  if (!('key' in asFields(rejectNull(options)))) return options;
+  const { key }: { readonly key?: unknown } = options;
+  if (typeof key !== 'string' || key === '') {
+    const given = key === '' ? 'empty' : key === null ? 'null' : typeof key;
+    throw invalid(
+      'key',
+      `key must be a non-empty string, but is ${given}; name a key, or leave the option out`,
+    );
+  }
+  if (UNPAIRED_SURROGATE.test(key))
+    throw invalid('key', 'key contains an unpaired surrogate; pass valid Unicode');
+  return options;
+}
+
+/** A service of 0.10.0 would ignore the selector, and remove everything. */
+export function refuseSelectors(options: unknown): void {
+  const names = ['key', 'offsets', 'reason', 'errorType', 'error_type'];
+  const selector = names.find((name) => name in asFields(options));
+  if (selector === undefined) return;
+  throw invalid(
+    selector,
+    `purge removes every message, and takes no ${selector}; on a queue, use discard with a key or offsets`,
+  );
+}
+
+/** For a failed request. An older service refuses the fields that it does not know. */
+export function explainUnknownKey(error: unknown): never {
+  const isUnknown =
+    error instanceof ClientError && /^unknown (?:field|parameter) "key"/.test(error.message);
+  if (!isUnknown) throw error;
+  throw new ClientError(
+    'selecting by key needs Varve 0.11.0 or later; nothing was changed, so upgrade the service and try again',
+    {
+      ...error,
+      cause: error,
+    },
+  );
+}
+
+/** Yields the response to each request of a run. */
+export async function* responsesOf<Part extends Continued>(
+  send: (cursor: string | undefined) => Promise<Part>,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Part, void, void> {
+  let cursor: string | undefined;
+  do {
+    signal?.throwIfAborted();
+    const part: Part = await send(cursor).catch(explainUnknownKey);
+    cursor = part.cursor;
+    yield part;
+  } while (cursor !== undefined);
+}
+
+/** Adds up the counts of a run. */
+export async function countOfRun(
+  send: (cursor: string | undefined) => Promise<Continued & { readonly count: number }>,
+  { onProgress, signal }: SearchControls,
+): Promise<number> {
+  let total = 0;
+  for await (const { count } of responsesOf(send, signal)) {
+    total += count;
+    onProgress?.(total);
+  }
+  return total;
+}
+
+/** Merges the items that have the same id, and adds up their counts. */
+export function addCounts<Item extends { readonly count: number }>(
+  lists: readonly (readonly Item[] | undefined)[],
+  idOf: (item: Item) => string,
+): Item[] {
+  const all = new Map<string, Item>();
+  for (const item of lists.flatMap((list) => list ?? [])) {
+    const id = idOf(item);
+    all.set(id, { ...item, count: item.count + (all.get(id)?.count ?? 0) });
+  }
+  return [...all.values()];
+}
