@@ -63,10 +63,18 @@ function commandFor(
     : { action: `groups ${verb}`, names: [name, group], flags };
 }
 
+function waitsForPause({ waits_for: waitsFor, until }: UnfinishedMessage): boolean {
+  return waitsFor === 'key' && until !== undefined;
+}
+
 export function finishingRemedy(resource: HeldResource, message: UnfinishedMessage): Remedy {
   const { group, offset, refused_by: refusedBy } = message;
   const owner = group ?? resource.name;
   const subject = `message ${offset} in ${owner}`;
+  if (waitsForPause(message))
+    return {
+      text: `Wait for the pause of the key of ${subject}, or end it with a retry of that key, which varve status names`,
+    };
   switch (message.waits_for) {
     case 'retry':
       return {
@@ -102,7 +110,7 @@ export function removingRemedies(
   const { group, offset, waits_for: waitsFor } = oldest;
   if (group === undefined) {
     // A leased or dead message is not waiting, so it cannot be discarded.
-    if (waitsFor !== 'retry' && waitsFor !== 'worker') return [];
+    if (waitsFor !== 'retry' && waitsFor !== 'worker' && !waitsForPause(oldest)) return [];
     const command = commandFor('discard', { name }, oldest);
     return [{ text: `Give up message ${offset}`, command, removesMessages: true }];
   }

@@ -54,7 +54,9 @@ const holdingMessage = lazy(() =>
       group: z.string().optional().describe('Absent for a queue.'),
       offset: offsetValue('The first unfinished message.'),
       waits_for: z.enum(WAITS).describe('`repair` means that the record of the group is damaged.'),
-      until: timeValue('The end of the lease, or the time of the retry').optional(),
+      until: timeValue(
+        'The end of the lease, the time of the retry, or the end of the key’s pause',
+      ).optional(),
       why: z.string().describe('What the message waits for, in words.'),
       refused_by: z
         .array(z.string())

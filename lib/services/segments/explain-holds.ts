@@ -1,12 +1,15 @@
 /** Says why groups have not finished the messages at which they hold retention (SPEC T32). */
+import { pausesOf } from '../../core/fairness/key-rate.ts';
+import { keyHash } from '../../core/fairness/lines.ts';
 import type { GroupName } from '../../core/groups/group.ts';
 import { runsOf } from '../../core/groups/offset-runs.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { furthestBehindFirst, type RetentionHolder } from '../../core/log/retention.ts';
-import { isCorrupt } from '../../ports/store-error.ts';
+import { ignoreCorrupt, isCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
-import { ignoreGone } from '../groups/load-group.ts';
+import { ignoreGone, type LoadedGroup, viewWithoutRows } from '../groups/load-group.ts';
 import { confirmedStates, type Traced } from '../groups/trace-messages.ts';
+import { readStored } from '../queues/queued-messages.ts';
 
 /** Each explanation reads the group's open rows. */
 const EXPLAINED_GROUPS_MAX = 5;
@@ -23,7 +26,7 @@ export const WAITS = [
 
 export interface Wait {
   readonly waitsFor: (typeof WAITS)[number];
-  /** The end of the lease, or the time of the retry. */
+  /** The end of the lease, the time of the retry, or the end of the key's pause. */
   readonly untilMs?: number;
 }
 
@@ -60,10 +63,29 @@ async function findWait(
     const isHold = loaded.entry.settings.onFailure === 'hold';
     const wait = messages[0] && waitOf(messages[0], isHold, components.clock.nowMs());
     // A group that has just moved on is working through a backlog.
-    return wait ?? { waitsFor: 'worker' };
+    if (wait === undefined) return { waitsFor: 'worker' };
+    if (wait.waitsFor !== 'worker' && wait.waitsFor !== 'retry') return wait;
+    const untilMs = await pauseEndOf(components, loaded, committed).catch(ignoreCorrupt);
+    return untilMs !== undefined && untilMs >= (wait.untilMs ?? 0)
+      ? { waitsFor: 'key', untilMs }
+      : wait;
   } catch (error) {
     return isCorrupt(error) ? { waitsFor: 'repair' } : ignoreGone(error);
   }
+}
+
+/** When the pause of the message's key ends, if it has one (SPEC K23). */
+async function pauseEndOf(
+  components: Components,
+  loaded: LoadedGroup,
+  offset: number,
+): Promise<number | undefined> {
+  const pauses = pausesOf(viewWithoutRows(components, loaded));
+  if (pauses.size === 0) return undefined;
+  const [message] = (
+    await Array.fromAsync(readStored(components.log, loaded, runsOf([offset])))
+  ).flat();
+  return message && pauses.get(keyHash(message.record.key));
 }
 
 function waitOf({ state, delivery }: Traced, isHold: boolean, nowMs: number): Wait | undefined {
@@ -88,14 +110,16 @@ function clauseOf({ group, committed }: RetentionHolder, wait: Wait): string {
   return `in ${group}, message ${committed} ${waitText(wait)}`;
 }
 
-export function waitText({ waitsFor, untilMs = 0 }: Wait): string {
+export function waitText({ waitsFor, untilMs }: Wait): string {
   // biome-ignore lint/style/noRestrictedGlobals: formats a given time without reading the clock.
-  const time = new Date(untilMs).toISOString();
+  const time = new Date(untilMs ?? 0).toISOString();
   switch (waitsFor) {
     case 'worker':
       return 'waits for a worker';
     case 'key':
-      return 'waits for its key';
+      return untilMs === undefined
+        ? 'waits for its key'
+        : `waits for its key, which is paused until ${time}`;
     case 'lease':
       return `is leased until ${time}`;
     case 'retry':
