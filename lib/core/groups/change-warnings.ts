@@ -1,4 +1,5 @@
-/** Warns of changes to a group's settings that do more or less than they seem to (SPEC F9, S25). */
+/** Warns of changes to a group's settings that do more or less than they seem to (SPEC F9, S25, K22). */
+import { pausesOf } from '../fairness/key-rate.ts';
 import type { MessageFilter } from '../filter/filter.ts';
 import { isSubfilter } from '../filter/filter-subset.ts';
 import { parseFilter } from '../filter/parse-filter.ts';
@@ -11,7 +12,7 @@ import { globMatcher } from './routing-key-globs.ts';
 /** A group, or one partition's group, just before a change. */
 export interface GroupBefore {
   readonly settings: GroupSettings;
-  readonly state: Pick<GroupState, 'claimed' | 'totals'>;
+  readonly state: Pick<GroupState, 'claimed' | 'totals' | 'keyTimes'>;
 }
 
 export interface ChangeContext {
@@ -19,13 +20,39 @@ export interface ChangeContext {
   readonly before: readonly GroupBefore[];
   /** Whether the caller may read the group's counts. */
   readonly showsCounts: boolean;
+  readonly nowMs: number;
 }
 
 export function changeWarnings(
   after: GroupSettings,
   context: ChangeContext,
 ): readonly SettingWarning[] {
-  return [...wideningWarnings(after, context), ...holdWarnings(after, context)];
+  return [
+    ...wideningWarnings(after, context),
+    ...holdWarnings(after, context),
+    ...pauseWarnings(after, context),
+  ];
+}
+
+/** The times of one rate mean nothing under another, even an equivalent one. */
+export function pauseWarnings(
+  after: Pick<GroupSettings, 'ratePerKey'>,
+  { before, showsCounts, nowMs }: ChangeContext,
+): readonly SettingWarning[] {
+  const ended = before.reduce(
+    (sum, { settings, state }) =>
+      sum +
+      Math.max(
+        pausesOf({ settings, state, nowMs }).size -
+          pausesOf({ settings: after, state, nowMs }).size,
+        0,
+      ),
+    0,
+  );
+  if (ended === 0) return [];
+  const keys = showsCounts ? plural(ended, 'paused key') : 'the paused keys';
+  const message = `this change of rate_per_key ends every pause, so ${keys} can get messages at once; to end only one pause, retry that key instead`;
+  return [{ code: 'pauses_ended', field: 'rate_per_key', message }];
 }
 
 function wideningWarnings(after: GroupSettings, { before }: ChangeContext): SettingWarning[] {

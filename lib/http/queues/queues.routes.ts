@@ -4,12 +4,17 @@ import * as z from 'zod';
 import { type Principal, permits } from '../../core/access/permission.ts';
 import { queueSources } from '../../core/dead-letters/dead-end-sources.ts';
 import { checkFairnessUpdate } from '../../core/fairness/settings.ts';
+import { pauseWarnings } from '../../core/groups/change-warnings.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import { parseCursor } from '../../core/queues/plan-redrive.ts';
 import type { QueueSettings } from '../../core/queues/queue-settings.ts';
-import { parseQueueSettings, QUEUE_ALIASES } from '../../core/queues/queue-settings.ts';
+import {
+  groupSettingsOf,
+  parseQueueSettings,
+  QUEUE_ALIASES,
+} from '../../core/queues/queue-settings.ts';
 import { queueChange } from '../../core/warnings/entry-warnings.ts';
 import { authorize } from '../../services/access/authorize.ts';
 import { listReadableQueues } from '../../services/access/readable-lists.ts';
@@ -236,6 +241,13 @@ export const queueRoutes: readonly Route[] = [
         },
       });
       request.warnings.checkChange(queueChange(before, changed));
+      request.warnings.addAll(
+        pauseWarnings(groupSettingsOf(changed.definition), {
+          before: [changed.before],
+          showsCounts: permits(principal, 'read', params.queue),
+          nowMs: components.clock.nowMs(),
+        }),
+      );
       return await checkedQueue(request, principal, changed);
     },
   }),

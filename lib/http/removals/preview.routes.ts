@@ -3,7 +3,8 @@
  * parameter on the change, so neither an older server nor a proxy that drops the query can take it for the change.
  */
 import * as z from 'zod';
-import type { Permission, Principal } from '../../core/access/permission.ts';
+import { type Permission, type Principal, permits } from '../../core/access/permission.ts';
+import type { GroupName } from '../../core/groups/group.ts';
 import { groupFields } from '../../core/groups/parse-group.ts';
 import { tryParse } from '../../core/log/field-table.ts';
 import {
@@ -14,7 +15,9 @@ import {
 } from '../../core/policies/policy.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import { queueChange } from '../../core/warnings/entry-warnings.ts';
+import type { StreamEntry } from '../../ports/catalog.ts';
 import { maySee } from '../../services/dead-letters/check-routes.ts';
+import { checkPauses, checkQueuePauses } from '../../services/fairness/key-pauses.ts';
 import type { GroupChange } from '../../services/groups/declare-group.ts';
 import { withPolicies } from '../../services/policies/change-policies.ts';
 import { checkPolicyRetries } from '../../services/policies/check-retries.ts';
@@ -148,11 +151,28 @@ function policyPreviews(kind: PolicyKind): readonly Route[] {
   ];
 }
 
-function checked(change: GroupChange['change'], warnings: Warnings): GroupChange['change'] {
-  return (before) => {
-    warnings.checkChange({ before: groupFields(before) });
-    return change(before);
-  };
+interface PreviewedGroup {
+  /** The stream or super stream. */
+  readonly source: string;
+  readonly streams: readonly StreamEntry[];
+  readonly group: GroupName;
+  readonly change: GroupChange['change'];
+}
+
+async function planCheckedChange(
+  { components, principal, warnings }: PlanContext,
+  { source, streams, group, change }: PreviewedGroup,
+): Promise<readonly PlannedChange[]> {
+  const planned = await planGroupChange(components, streams, {
+    name: group,
+    change(before) {
+      warnings.checkChange({ before: groupFields(before) });
+      return change(before);
+    },
+  });
+  const showsCounts = permits(principal, 'read', source);
+  warnings.addAll(await checkPauses(components, { streams, group, showsCounts, change }));
+  return planned;
 }
 
 export const previewRoutes: readonly Route[] = [
@@ -190,17 +210,21 @@ export const previewRoutes: readonly Route[] = [
     change: 'an update of a queue',
     errors: [...STORE_ERRORS, ...SETTING_ERRORS, 'invalid_name', 'queue_not_found'],
     body: queueChangeBody,
-    async plan({ components, warnings }, { queue: name }, body) {
+    async plan({ components, principal, warnings }, { queue: name }, body) {
       const planned = await planQueueChange(components, name, (declared) =>
         changedQueueSettings(declared, body),
       );
       const { entry, stages } = planned;
       const [group] = await listGroups(components, entry.streamId, [QUEUE_GROUP]);
       const definition = stages[0]?.queue;
-      if (definition)
-        warnings.checkChange(
-          queueChange(entry.settings.queue?.declared, { definition, push: group?.push }),
-        );
+      if (definition === undefined) return [planned];
+      warnings.checkChange(
+        queueChange(entry.settings.queue?.declared, { definition, push: group?.push }),
+      );
+      const showsCounts = permits(principal, 'read', name);
+      warnings.addAll(
+        await checkQueuePauses(components, entry, { declared: definition.declared, showsCounts }),
+      );
       return [planned];
     },
   }),
@@ -211,12 +235,9 @@ export const previewRoutes: readonly Route[] = [
     change: 'an update of a group',
     errors: GROUP_ERRORS,
     body: groupChangeBody,
-    async plan({ components, warnings }, { stream, group: name }, change) {
-      const entry = await loadStreamEntry(components, stream);
-      return await planGroupChange(components, [entry], {
-        name,
-        change: checked(change, warnings),
-      });
+    async plan(context, { stream, group }, change) {
+      const streams = [await loadStreamEntry(context.components, stream)];
+      return await planCheckedChange(context, { source: stream, streams, group, change });
     },
   }),
   previewRoute({
@@ -226,12 +247,9 @@ export const previewRoutes: readonly Route[] = [
     change: 'an update of a super stream group',
     errors: [...GROUP_ERRORS, 'super_stream_not_found'],
     body: groupChangeBody,
-    async plan({ components, warnings }, { super_stream: superStream, group: name }, change) {
-      const entries = await loadPartitionEntries(components, superStream);
-      return await planGroupChange(components, entries, {
-        name,
-        change: checked(change, warnings),
-      });
+    async plan(context, { super_stream: source, group }, change) {
+      const streams = await loadPartitionEntries(context.components, source);
+      return await planCheckedChange(context, { source, streams, group, change });
     },
   }),
   ...policyPreviews('policy'),

@@ -1,8 +1,14 @@
-/** Ends the pause of one key, and names the keys that are paused (SPEC K20, K21). */
+/** Ends the pause of one key, names the keys that are paused, and warns of a change that ends their pauses (SPEC K20-K22). */
 import { keyLoadsOf } from '../../core/fairness/key-loads.ts';
 import { pausesOf, planResume } from '../../core/fairness/key-rate.ts';
+import { pauseWarnings } from '../../core/groups/change-warnings.ts';
+import type { GroupName, GroupSettings } from '../../core/groups/group.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { withoutUse } from '../../core/groups/retention-hold.ts';
+import type { SettingWarning } from '../../core/log/setting-warnings.ts';
+import { QUEUE_GROUP } from '../../core/queues/queue.ts';
+import { groupSettingsOf, type QueueSettings } from '../../core/queues/queue-settings.ts';
+import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
 import {
   type GroupReference,
@@ -13,6 +19,7 @@ import {
   viewWithoutRows,
 } from '../groups/load-group.ts';
 import { notifyChange, retryGroupUpdate, saveChange } from '../groups/save-change.ts';
+import { inWaves } from '../shared/in-waves.ts';
 
 export interface PausedKey {
   readonly key: string;
@@ -62,4 +69,45 @@ export async function describePauses(
     key === null || readyMs === undefined ? [] : [{ key, readyMs }],
   );
   return { count: pauses.size, keys };
+}
+
+interface PreviewedChange {
+  /** The stream or queue, or each partition. */
+  readonly streams: readonly Pick<StreamEntry, 'streamId' | 'settings'>[];
+  readonly group: GroupName;
+  readonly showsCounts: boolean;
+  change(before: GroupSettings): GroupSettings;
+}
+
+/** Warns of the pauses that a change would end. Call before the change. */
+export async function checkPauses(
+  { groups, clock }: Components,
+  { streams, group, showsCounts, change }: PreviewedChange,
+): Promise<readonly SettingWarning[]> {
+  const found = await inWaves(streams, async ({ streamId, settings: { queue } }) => {
+    const stored = await groups.load(streamId, group);
+    if (stored === undefined) return [];
+    return [
+      { settings: queue ? groupSettingsOf(queue) : stored.entry.settings, state: stored.state },
+    ];
+  });
+  const before = found.flat();
+  if (before[0] === undefined) return [];
+  return pauseWarnings(change(before[0].settings), { before, showsCounts, nowMs: clock.nowMs() });
+}
+
+/** {@link checkPauses} for a queue. Reads nothing unless it has a rate. */
+export async function checkQueuePauses(
+  components: Components,
+  queue: PreviewedChange['streams'][number],
+  { declared, showsCounts }: { readonly declared: QueueSettings; readonly showsCounts: boolean },
+): Promise<readonly SettingWarning[]> {
+  if (!queue.settings.queue?.declared.rate_per_key) return [];
+  const change = () => groupSettingsOf({ declared });
+  return await checkPauses(components, {
+    streams: [queue],
+    group: QUEUE_GROUP,
+    showsCounts,
+    change,
+  });
 }
