@@ -78,6 +78,10 @@ export type { ErrorCounts };
 export interface GroupInfo extends GroupEntry, GroupDescription {
   readonly settings: GroupEntry['settings'];
   /** Set for plain streams. */
+  readonly stream?: string;
+  /** Set for super streams. */
+  readonly super_stream?: string;
+  /** Set for plain streams. */
   readonly committed?: number;
   /** The first offset that was never delivered. Set for plain streams. */
   readonly claimed?: number;
