@@ -54,14 +54,23 @@ export function refuseSelectors(options: unknown): void {
 export function explainUnknownKey(error: unknown): never {
   const isUnknown =
     error instanceof ClientError && /^unknown (?:field|parameter) "key"/.test(error.message);
-  if (!isUnknown) throw error;
-  throw new ClientError(
-    'selecting by key needs Varve 0.11.0 or later; nothing was changed, so upgrade the service and try again',
-    {
-      ...error,
-      cause: error,
-    },
-  );
+  throw isUnknown ? needsNewerService(error) : error;
+}
+
+/** For a failed discard by key. An older service first asks for the only selector that it knows. */
+export function explainMissingOffsets(error: unknown): never {
+  const isOlder = error instanceof ClientError && error.message.startsWith('offsets is required');
+  throw isOlder ? needsNewerService(error) : error;
+}
+
+function needsNewerService(refusal: ClientError): ClientError {
+  const message =
+    'selecting by key needs Varve 0.11.0 or later; nothing was changed, so upgrade the service and try again';
+  return new ClientError(message, {
+    ...refusal,
+    details: { ...refusal.details, field: 'key' },
+    cause: refusal,
+  });
 }
 
 /** Yields the response to each request of a run. */

@@ -391,6 +391,22 @@ describe.for(['queue', 'group'])('a %s', (kind) => {
   );
 });
 
+test.for([
+  ['retry', 'key', 'unknown field "key"; use one of offsets, reason'],
+  ['errors', 'key', 'unknown parameter "key"; use one of waiting'],
+  ['redrive', 'key', 'unknown field "key"; use one of offsets, reason'],
+  ['discard', 'offsets', 'offsets is required'],
+])(
+  'S34: after the refusal of 0.10.0, %s says that the service is too old',
+  async ([method, field, detail]) => {
+    const problem = { code: 'invalid_request', status: 400, side_effects: 'none', field, detail };
+    const headers = { 'content-type': 'application/problem+json' };
+    const fetch = async () => new Response(JSON.stringify(problem), { status: 400, headers });
+    const queue = clientOf({} as never, { fetch }).queue('jobs');
+    await expect(queue[method]({ key: OURS })).rejects.toThrow('needs Varve 0.11.0');
+  },
+);
+
 test('Q23: a purge refuses a selector, and a discard needs one', async () => {
   const { api, path, client, subject, describe } = await withMessages({ kind: 'queue' }, [
     OURS,
