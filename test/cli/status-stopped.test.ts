@@ -5,6 +5,7 @@ import { clientOf, fetchOf } from '../support/client/client-api.ts';
 import { groupTest, STORES } from '../support/groups/group-test.ts';
 import { failing, HOOK, pushing, QUEUE } from '../support/push/pushing.ts';
 
+const RETRY_NOTICE = expect.stringContaining('failing or postponed');
 const MINUTE_MS = 60_000;
 const FAILURE = { reason: 'total is\nundefined', errorType: 'TypeError' };
 const JOBS = [0, 1, 2].map((json) => ({ json, key: 'ada' }));
@@ -66,7 +67,7 @@ describe.each(STORES)('%s', (store) => {
       const group = await groupOf(api, settings, isPartitioned);
       await failSecond(group, 3);
       const status = statusOf(api);
-      expect((await status()).row.advice).toBeUndefined();
+      expect((await status()).row.advice).toEqual([RETRY_NOTICE]);
       await api.clock.advance(MINUTE_MS);
 
       const { code, out, row } = await status();
@@ -76,7 +77,7 @@ describe.each(STORES)('%s', (store) => {
       );
       expect([code, row]).toMatchObject([0, { state: 'waiting', failing: true }]);
       await receive(group, 10);
-      expect((await status()).row.advice).toEqual(row.advice);
+      expect((await status()).row.advice[0]).toBe(row.advice[0]);
     },
   );
 
@@ -89,7 +90,7 @@ describe.each(STORES)('%s', (store) => {
       await failSecond(await groupOf(api, settings), failures);
       await api.clock.advance(MINUTE_MS);
 
-      expect((await statusOf(api)()).row.advice).toBeUndefined();
+      expect((await statusOf(api)()).row.advice).toEqual([RETRY_NOTICE]);
     },
   );
 

@@ -62,7 +62,9 @@ test('T44: names the setting, the excess, the group, the message and the ways ou
   - Give up message 0 and the finished ones before it, for every group and reader:
       varve streams trim events --before 1 --url ${url}
   - Let retention remove unfinished messages, now and from now on:
-      varve streams update events --set 'allow_drop_past_committed=true' --url ${url}`,
+      varve streams update events --set 'allow_drop_past_committed=true' --url ${url}
+
+events/billing has 1 message failing or postponed; for their errors and keys, run: varve groups errors events billing --waiting`,
   );
   expect(await rowOf('events')).toMatchObject({
     kind: 'stream',
@@ -134,6 +136,7 @@ test.for(['retry', 'discard'])(
     }
     const { advice, remedies } = await rowOf('jobs');
     expect(advice).toEqual([
+      expect.stringContaining('failing or postponed'),
       expect.stringMatching(/^keeps 2.9 KiB, 2.9 times .*; message 0 awaits/),
     ]);
 
