@@ -23,6 +23,7 @@ import { GENERATION_ROWS } from './generation-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
 import { KEY_INDEX_ROWS } from './key-index-rows.ts';
 import { KEY_RATE_ROWS } from './key-rate-rows.ts';
+import { KEY_SELECTION_ROWS } from './key-selection-rows.ts';
 import { LIVE_ROWS } from './live-rows.ts';
 import { MEMORY_ROWS } from './memory-rows.ts';
 import { MQTT_ROWS } from './mqtt-rows.ts';
@@ -132,6 +133,7 @@ function* steps(options: RowOptions): Generator<Step> {
     ...(options.seconds >= FLEET_SECONDS && {
       ...LONG_FLEET_ROWS,
       ...RETRY_ROWS,
+      ...KEY_SELECTION_ROWS,
       ...LONG_SCHEDULE_ROWS,
       ...NAMED_SCHEDULE_ROWS,
       ...ACCOUNT_ROWS,
