@@ -102,7 +102,7 @@ export async function checkQueuePauses(
   queue: PreviewedChange['streams'][number],
   { declared, showsCounts }: { readonly declared: QueueSettings; readonly showsCounts: boolean },
 ): Promise<readonly SettingWarning[]> {
-  if (!queue.settings.queue?.declared.rate_per_key) return [];
+  if (!queue.settings.queue?.declared['rate_per_key']) return [];
   const change = () => groupSettingsOf({ declared });
   return await checkPauses(components, {
     streams: [queue],
