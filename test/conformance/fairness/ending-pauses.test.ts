@@ -175,24 +175,21 @@ describe.for([
 
   test('S39: a retry with a key ends the probe wait of that key alone', async () => {
     const push = pushing({ store });
-    push.handler = ({ texts }) => (texts.includes('c') ? DONE : FAILED);
+    push.handler = () => FAILED;
     await push.declare(path, { fairness: 'key', backoff: { base: '1h', cap: '1h' } });
-    await push.request(`PUT ${path}/push`, { ...HOOK, batch_size: 1 });
-    const retry = (body) => push.request(`POST ${path}/retry`, body);
-    const isWaiting = async (key) =>
-      (await retry({ key, dry_run: true })).target_wait_ended === true;
-    for (
-      let round = 0;
-      round < 40 && !((await isWaiting('a')) && (await isWaiting('b')));
-      round++
-    ) {
-      await push.publish(path, ...keyed('acbc'));
-      await push.pass(100);
-    }
-    const before = [callsWith(push, 'a'), callsWith(push, 'b')];
-    expect(await retry({ key: 'a' })).toMatchObject({ target_wait_ended: true });
+    await push.publish(path, ...keyed(cycle('a', 100)));
+    await push.request(`PUT ${path}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
+    await push.pass(12_000, 500);
+    // The waits have jitter, so this goes on to the start of the next one.
+    const earlier = push.calls.length;
+    while (push.calls.length === earlier) await push.pass(100);
+    const retry = (key) => push.request(`POST ${path}/retry`, { key, reason: 'none has this' });
+    const before = push.calls.length;
+    expect(await retry('b')).not.toHaveProperty('target_wait_ended');
     await push.pass(100);
-    expect(callsWith(push, 'a')).toBeGreaterThan(before[0]);
-    expect([callsWith(push, 'b'), await isWaiting('b')]).toEqual([before[1], true]);
+    expect(push.calls).toHaveLength(before);
+    expect(await retry('a')).toMatchObject({ target_wait_ended: true });
+    await push.pass(100);
+    expect(push.calls).toHaveLength(before + 1);
   });
 });
