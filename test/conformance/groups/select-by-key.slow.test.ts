@@ -398,8 +398,8 @@ test.for([
   ['discard', 'offsets', 'offsets is required'],
 ])(
   'S34: after the refusal of 0.10.0, %s says that the service is too old',
-  async ([method, field, detail]) => {
-    const problem = { code: 'invalid_request', status: 400, side_effects: 'none', field, detail };
+  async ([method, field, message]) => {
+    const problem = { code: 'invalid_request', status: 400, side_effects: 'none', field, message };
     const headers = { 'content-type': 'application/problem+json' };
     const fetch = async () => new Response(JSON.stringify(problem), { status: 400, headers });
     const queue = clientOf({} as never, { fetch }).queue('jobs');
