@@ -94,6 +94,6 @@ test('K13: the advice at a ceiling of the rate names the ceilings', () => {
   const vitals = { dead: 0, unfinished: 9, members: 1, oldestMs: 0, isAtKeyLimit: true };
 
   expect(diagnose({ ...vitals, ratedKeys: [] })[0].advice).toMatch(
-    /rate_per_key.*1,024.*4,096.*256/,
+    /rate_per_key.*1,024.*128.*4,096/,
   );
 });
