@@ -93,6 +93,12 @@ export function reportedKeysOf(status: PushStatus): readonly ReportedKey[] {
   return isProbing(status) ? [] : (status.keyStreaks ?? []).filter(isReported);
 }
 
+/** Whether a key's probe has set a wait since `before`. A retry can only end a wait that is stored. */
+export function hasNewKeyProbes({ keyStreaks = [] }: PushStatus, before: PushStatus): boolean {
+  const known = new Set(before.keyStreaks?.map(({ streak }) => streak?.probes));
+  return keyStreaks.some(({ streak }) => streak?.probes && !known.has(streak.probes));
+}
+
 export function hasKey({ sent }: KeyedCall, key: { readonly hash: number }): boolean {
   return sent.some(({ hash }) => hash === key.hash);
 }

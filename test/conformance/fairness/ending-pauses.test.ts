@@ -180,10 +180,9 @@ describe.for([
     await push.publish(path, ...keyed(cycle('a', 100)));
     await push.request(`PUT ${path}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
     await push.pass(12_000, 500);
-    // The waits have jitter, so this goes on until the next one has begun and is stored.
+    // The waits have jitter, so this goes on until the next one has just begun.
     const earlier = push.calls.length;
     while (push.calls.length === earlier) await push.pass(100);
-    await push.pass(1_500);
     const retry = (key) => push.request(`POST ${path}/retry`, { key, reason: 'none has this' });
     const before = push.calls.length;
     expect(await retry('b')).not.toHaveProperty('target_wait_ended');
