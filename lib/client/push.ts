@@ -67,6 +67,13 @@ export interface PushStatus {
     readonly probed: boolean;
     readonly last_error: NonNullable<PushStatus['last_error']>;
   }[];
+  /** While slow calls hold up other keys: up to five keys of those calls. Only in the description of a fair group or queue. */
+  readonly slow_keys?: readonly {
+    /** Null for the messages without a key. */
+    readonly key: string | null;
+    /** Its messages in slow calls. */
+    readonly inflight: number;
+  }[];
   /** The latest ten messages that the target refuses while it takes others, or that are too large to send. */
   readonly refused_messages?: readonly {
     readonly stream: string;

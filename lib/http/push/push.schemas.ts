@@ -18,6 +18,7 @@ import type { Components } from '../../services/components.ts';
 import { type NamedKey, nameFailingKeys } from '../../services/push/failing-keys.ts';
 import type { TargetDescription } from '../../services/push/manage-target.ts';
 import { PUSH_STATES, type PushState } from '../../services/push/push-state.ts';
+import { type NamedSlowKey, nameSlowKeys } from '../../services/push/slow-keys.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import { timeValue } from '../schemas/log-values.ts';
 import { requestFields, requestSchema } from '../schemas/settings.ts';
@@ -104,6 +105,20 @@ function failingKeysField() {
     );
 }
 
+function slowKeysField() {
+  return z
+    .array(
+      z.object({
+        key: z.string().nullable().describe('Null for the messages without a key.'),
+        inflight: z.int().min(1).describe('Its messages in calls that have been open for 2 s.'),
+      }),
+    )
+    .optional()
+    .describe(
+      'With `fairness: key`, in the response to a `GET` of a group or queue, while slow calls hold up other keys: up to five keys of those calls. A key can be listed only because it shares a call with a slow one.',
+    );
+}
+
 export const pushStatus = lazy(() =>
   z
     .object({
@@ -116,6 +131,7 @@ export const pushStatus = lazy(() =>
       ).optional(),
       last_error: lastErrorField('When it happened, to within a minute').nullable(),
       failing_keys: failingKeysField(),
+      slow_keys: slowKeysField(),
       refused_messages: z
         .array(
           z.object({
@@ -247,7 +263,19 @@ export async function serializePushWithKeys(
   components: Components,
   { push }: { readonly push?: PushState | undefined },
 ) {
-  return push && { push: serializeStatus(push, await nameFailingKeys(components, push)) };
+  if (push === undefined) return undefined;
+  const [failingKeys, slowKeys] = await Promise.all([
+    nameFailingKeys(components, push),
+    nameSlowKeys(components, push),
+  ]);
+  return { push: { ...serializeStatus(push, failingKeys), ...serializeSlowKeys(slowKeys) } };
+}
+
+function serializeSlowKeys(
+  keys: readonly NamedSlowKey[],
+): Pick<Json<typeof pushStatus>, 'slow_keys'> {
+  if (keys.length === 0) return {};
+  return { slow_keys: keys.map(({ key, inFlight }) => ({ key, inflight: inFlight })) };
 }
 
 export function serializeTarget(

@@ -1,0 +1,88 @@
+/**
+ * Tells from the claims in flight whether slow calls hold up other keys (SPEC PU34, PU35). It is only for reports.
+ * A claim does not say which of its messages is slow, so the keys that it finds are candidates.
+ */
+
+import { NO_KEY } from '../fairness/lines.ts';
+import { isWaiting, type Standing, standingsOf, TOP_KEYS } from '../fairness/standings.ts';
+import { type Claim, isExpired } from '../groups/group-state.ts';
+import type { GroupView } from '../groups/group-view.ts';
+import { common, countOf, type OffsetRuns, unionOfAll } from '../groups/offset-runs.ts';
+import { leaseMsOf, type PushTarget } from './target.ts';
+
+const SLOW_CALL_MS = 2_000;
+
+/** If a few keys have less than this share of the messages in flight, the handler is slow for everyone. */
+const FEW_KEYS_SHARE = 0.75;
+
+export interface SlowKey {
+  readonly hash: number;
+  /** Its messages in slow calls. Never empty. */
+  readonly runs: OffsetRuns;
+}
+
+interface Calls {
+  readonly target: PushTarget;
+  readonly slow: readonly Claim[];
+  readonly slowRuns: OffsetRuns;
+  /** The target has no free call, and most of its calls are slow. */
+  readonly areTaken: boolean;
+}
+
+/** Empty unless their calls hold up another key. The view needs no rows. */
+export function slowKeysOf(view: GroupView, target: PushTarget): readonly SlowKey[] {
+  if (view.settings.fairness !== 'key' || target.paused) return [];
+  const calls = callsOf(view, target);
+  if (calls.slow.length === 0) return [];
+
+  const { all } = standingsOf(view);
+  const candidates = fewBusiest(all)
+    .map(({ line, leased }) => ({ hash: line.hash, runs: common(leased, calls.slowRuns) }))
+    .filter(({ runs }) => runs.length > 0);
+  const hasOtherCandidate = ({ line }: Standing): boolean =>
+    candidates.some(({ hash }) => hash !== line.hash);
+  const { maxInFlightPerKey = Number.POSITIVE_INFINITY } = view.settings;
+  const isHeldUp = (key: Standing): boolean => {
+    const isAtLimit = key.line.hash !== NO_KEY && key.inFlight >= maxInFlightPerKey;
+    const isBlocked = isAtLimit
+      ? countOf(common(key.leased, calls.slowRuns)) > key.inFlight / 2
+      : calls.areTaken;
+    return isBlocked && isWaiting(key) && key.readyMs === undefined && !isSlowItself(key, calls);
+  };
+  return all.some((key) => hasOtherCandidate(key) && isHeldUp(key)) ? candidates : [];
+}
+
+function callsOf({ state, nowMs }: GroupView, target: PushTarget): Calls {
+  const open = [...state.claims.values()].filter((claim) => !isExpired(claim, nowMs));
+  // A runner never extends a lease, so the deadline tells when the claim began.
+  const slow = open.filter(
+    ({ deadlineMs }) => nowMs - (deadlineMs - leaseMsOf(target)) >= SLOW_CALL_MS,
+  );
+  const callCount = (claims: readonly Claim[]): number =>
+    claims.reduce((sum, { runs }) => sum + Math.ceil(countOf(runs) / target.batchSize), 0);
+  return {
+    target,
+    slow,
+    slowRuns: unionOfAll(slow.map(({ runs }) => runs)),
+    areTaken: callCount(open) >= target.concurrency && callCount(slow) > target.concurrency / 2,
+  };
+}
+
+/** The few keys that have most of the messages in flight, if there are such keys. One message is only a key's turn. */
+function fewBusiest(keys: readonly Standing[]): readonly Standing[] {
+  const inFlightOf = (some: readonly Standing[]): number =>
+    some.reduce((sum, { inFlight }) => sum + inFlight, 0);
+  const busiest = keys
+    .filter(({ inFlight }) => inFlight > 1)
+    .sort((a, b) => b.inFlight - a.inFlight)
+    .slice(0, TOP_KEYS);
+  return inFlightOf(busiest) > FEW_KEYS_SHARE * inFlightOf(keys) ? busiest : [];
+}
+
+/** Whether the key has a slow call that it shares with no other. */
+function isSlowItself({ leased }: Standing, { slow, target }: Calls): boolean {
+  return slow.some(({ runs }) => {
+    const own = countOf(common(runs, leased));
+    return own > 0 && (target.batchSize === 1 || own === countOf(runs));
+  });
+}
