@@ -45,7 +45,11 @@ test('an example that imports connect has the address, so that it runs as pasted
 test('every TypeScript example compiles', { timeout: 120_000 }, () => {
   // CDK's declarations are slow to load, and the package suite deploys those examples.
   const checked = examples.filter(({ code }) => IS_FULL || !code.includes('aws-cdk-lib'));
+  const programs = filesBelow('examples/webhooks', ['.ts']).filter(
+    ({ text }) => IS_FULL || !text.includes('aws-cdk-lib'),
+  );
   const files = new Map([
+    ...programs.map(({ path, text }) => [resolve(path), text]),
     [resolve('docs/surroundings.d.ts'), SURROUNDINGS],
     // The padding gives an error the line number of its page. Files with a title import each other.
     ...checked.map(({ path, title, code, line }) => [
