@@ -24,4 +24,5 @@ const send = new NodejsFunction(stack, 'send', {
 
 const definitions = parse(readFileSync('varve.yaml', 'utf8'));
 const varve = new Varve(stack, 'Varve', { stage: 'webhooks', emulator, definitions });
-varve.push({ queue: 'webhooks' }, send, TARGET_SETTINGS);
+const { batchSize, concurrency } = TARGET_SETTINGS;
+varve.push({ queue: 'webhooks' }, send, { batch_size: batchSize, concurrency });
