@@ -42,6 +42,7 @@ import { RETRY_ROWS } from './retry-rows.ts';
 import { SCALE_ROWS } from './scale-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
 import { SINGLE_ROWS } from './single-rows.ts';
+import { SLOW_KEY_ROWS } from './slow-key-rows.ts';
 import { STREAM_CLIENT_ROWS } from './stream-client-rows.ts';
 import { TENANT_OUTAGE_ROWS } from './tenant-outage-rows.ts';
 import { TODAY_ROWS } from './today-rows.ts';
@@ -144,6 +145,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...EXPIRY_ROWS,
       ...FAILURE_ROWS,
       ...TENANT_OUTAGE_ROWS,
+      ...SLOW_KEY_ROWS,
       ...FAIR_ROWS,
       ...DEDUPLICATED_ROWS,
       ...DELAY_ROWS,
