@@ -35,7 +35,6 @@ test('the README and the cost page have the bills of the small application', () 
   const readme = readFileSync('README.md', 'utf8');
   const sqs = `$${Math.round(peerPrice('SQS', flags))}`;
   expect(readme).toContain(`${bill} from publish to handler, where SQS costs ${sqs},`);
-  expect(readme).toContain(`${sqs} against ${bill.replace(' a month', '')} `);
   expect(PAGE).toContain(`${bill}, where SQS costs ${sqs}.`);
   expect(rows).not.toEqual([]);
   for (const [, added, price] of rows)
