@@ -19,6 +19,8 @@ export interface Context {
   isHealthy: boolean;
   /** Consumers postpone everything at once. */
   readonly isDown: boolean;
+  /** Consumers postpone the messages of this key, slowly unless they are down, and acknowledge all others at once. */
+  readonly failingKey: string | undefined;
   log(event: string, details?: unknown): void;
   /** Fails the run from a background task. */
   fail(error: unknown): void;
@@ -30,6 +32,7 @@ export const CONSUMERS = { http: consumeByHttp, amqp: consumeByAmqp, push: consu
 const PUSH_RECOVERY_MS = 60_000;
 /** More failed calls to one target would justify a longer wait. */
 const FAILED_CALLS_MAX = 2;
+const SLOW_WORK_MS = 900;
 /** SPEC AM13. */
 const AMQP_ACK_DELAY_MS = 20;
 
@@ -57,20 +60,24 @@ function receive({ ledger, log }: Context, consumer: string, texts: string[]): s
   return ids;
 }
 
-function work({ server, chance, isHealthy, isDown }: Context): Promise<void> {
-  return server.time.sleep(isHealthy || isDown ? 0 : pick(chance, [0, 0, 70, 900]));
+function isFailing({ ledger, failingKey }: Context, id: string): boolean {
+  return failingKey !== undefined && ledger.entry(id).message.key === failingKey;
+}
+
+function work(context: Context, ids: string[]): Promise<void> {
+  const { server, chance, isHealthy, isDown } = context;
+  if (!isDown && ids.some((id) => isFailing(context, id))) return server.time.sleep(SLOW_WORK_MS);
+  return server.time.sleep(isHealthy || isDown ? 0 : pick(chance, [0, 0, 70, SLOW_WORK_MS]));
 }
 
 /** A failure may take its successors with it, so those are only returned (SPEC S13, S24). */
-function judge(
-  { kind, ledger, chance, isHealthy, isDown }: Context,
-  ids: string[],
-  { failures, claimed = ledger.settings },
-) {
+function judge(context: Context, ids: string[], { failures, claimed = context.ledger.settings }) {
+  const { kind, ledger, chance, isHealthy, isDown } = context;
   const isOneSequence = [claimed, ledger.settings].some(({ ordering }) => ordering === 'stream');
   const failedKeys = new Set();
   return ids.map((id): Verdict => {
-    if (isDown) return 'delay';
+    // AMQP has no delay, so there the queue's backoff applies.
+    if (isDown || isFailing(context, id)) return failures.includes('delay') ? 'delay' : 'fail';
     const key = isOneSequence ? 'all' : ledger.entry(id).message.key;
     if (kind === 'group' && key && failedKeys.has(key)) return 'return';
     if (isHealthy || chance.percent(35)) return 'ack';
@@ -131,7 +138,7 @@ async function handleClaim(context: Context, { claim, deadline, messages }) {
     'http',
     messages.map(({ text }) => text),
   );
-  await work(context);
+  await work(context, ids);
   const verdicts = judge(context, ids, {
     failures: ['fail', 'fail', 'delay', 'reject', 'return', 'abandon'],
   });
@@ -158,7 +165,7 @@ async function consumeByAmqp(context: Context) {
   const handle = async (message) => {
     const [id] = receive(context, 'amqp', [String(message.content)]);
     held.add(id);
-    await work(context);
+    await work(context, [id]);
     if (!held.delete(id)) return;
     const [verdict] = judge(context, [id], { failures: ['fail', 'fail', 'reject'] });
     settle(context, id, { verdict, ackDelayMs: AMQP_ACK_DELAY_MS });
@@ -213,7 +220,7 @@ async function consumeByPush(context: Context) {
     const endCall = beginCall(texts.map((text) => text.trim()));
     const ids = receive(context, 'push', texts);
     const { settings } = ledger;
-    await work(context);
+    await work(context, ids);
     // A single active consumer's failed message can wait in its claim (SPEC PU9).
     const staysLeased = [settings, ledger.settings].some((one) => one.single_active_consumer);
     const failsWhole = !context.isHealthy && chance.percent(10) && failedCalls++ < FAILED_CALLS_MAX;

@@ -32,13 +32,16 @@ if (REPLAYED) {
 } else {
   const cases = SEEDS.flatMap(casesOf);
   const byRow = [...Map.groupBy(cases, ({ row }) => row).values()];
-  const selected = byRow.flatMap((stores, at) =>
+  // A paused key needs hundreds of messages.
+  const affordable = byRow.filter(([one]) => IS_FULL || !one.keyOutage?.limit.rate_per_key);
+  const selected = affordable.flatMap((stores, at) =>
     // Each store finds the parked rows in its own way.
     stores[0].hasOutage ? stores : variantsFor(at, stores),
   );
 
   for (const one of [...selected, ...(IS_FULL ? [] : RARE.map(caseNamed))]) {
-    test(`${one.name}: every message arrives in time or is accounted for`, async () => {
+    const rule = one.keyOutage ? 'K16: ' : '';
+    test(`${rule}${one.name}: every message arrives in time or is accounted for`, async () => {
       await checkCase(one);
     });
   }
