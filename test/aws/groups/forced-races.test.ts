@@ -185,3 +185,27 @@ test('T8: retention keeps a message that is redriven after it has read the group
 
   expect(offsetsIn(await receive(api))).toEqual([0]);
 });
+
+test('K16: a refill that reads the row of a newer nack keeps the retries of other keys', async () => {
+  const { api, open } = setUp();
+  await publishMany(api, 3, (at) => 'aba'[at]);
+  await declareGroup(api, { fairness: 'key' });
+  const failed = await receive(api, { max: 2 });
+  await nack(api, failed, { offsets: [0], delay: 50 });
+  await nack(api, failed, { offsets: [1], delay: 10_000 });
+  const held = await receive(api, { max: 1 });
+  await api.clock.advance(100);
+  const refill = stall(api.components.groups, 'dueRows');
+  const receiving = receive(api);
+  await refill.reached;
+  // The other instance's clock is 100 ms behind, so the refill finds this retry due.
+  await nack(open(), held, { delay: 10 });
+  refill.resume();
+  const early = await receiving;
+  await ack(api, early);
+
+  await api.clock.advance(10_000);
+  const late = await receive(api);
+
+  expect([...offsetsIn(early), ...offsetsIn(late)].sort()).toEqual([0, 1, 2]);
+});
