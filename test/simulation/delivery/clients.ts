@@ -51,10 +51,9 @@ export async function publish(stage: DeliveryStage): Promise<void> {
   await send(stage, Array.from({ length: 1 + chance.below(3) }, someProperties));
 }
 
-/** Publishes one message for each set of properties, which can include a key. */
-export async function send(stage: DeliveryStage, all: readonly object[]): Promise<void> {
-  const { subject } = stage;
-  const { log } = subject.ledger.source;
+/** Returns the texts of new messages, and the call that publishes them. */
+export function preparePublish(stage: DeliveryStage, all: readonly object[], subject: Subject) {
+  const { name } = subject.ledger.source.log;
   const texts = all.map(() => `m${stage.newNumber()}`);
   for (const text of texts) stage.sentMs.set(text, stage.nowMs());
   const records = all.map(({ key, ...properties }, at) => ({
@@ -64,11 +63,22 @@ export async function send(stage: DeliveryStage, all: readonly object[]): Promis
     properties: Buffer.from(JSON.stringify(properties)),
   }));
   const batch = encodeBatch(records, true);
-  const heard = await stage.call((instance) =>
+  const submit = (instance: Instance): Promise<unknown> =>
     isQueue(subject)
-      ? publishToQueue(instance, { principal: ANYONE, queue: log.name, batch })
-      : instance.appends.submit({ stream: log.name, batch, timeMs: instance.clock.nowMs() }),
-  );
+      ? publishToQueue(instance, { principal: ANYONE, queue: name, batch })
+      : instance.appends.submit({ stream: name, batch, timeMs: instance.clock.nowMs() });
+  return { texts, submit };
+}
+
+/** Publishes one message for each set of properties, which can include a key. */
+export async function send(
+  stage: DeliveryStage,
+  all: readonly object[],
+  subject = stage.subject,
+): Promise<void> {
+  const { log } = subject.ledger.source;
+  const { texts, submit } = preparePublish(stage, all, subject);
+  const heard = await stage.call(submit);
   if (heard.kind === 'answer') for (const text of texts) stage.accepted.add(text);
   const copies = texts.map((text) => log.copiesOf(text));
   if (heard.kind === 'answer')

@@ -1,7 +1,9 @@
 /** A cluster that runs the real services for queues, groups and dead letters, with a ledger for each queue or group. */
 
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
+import { guardLayout } from '../../../lib/aws/shared/table-layout.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import type { Layout } from '../../../lib/ports/layout.ts';
 import type { Telemetry } from '../../../lib/ports/telemetry.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import type { Components } from '../../../lib/services/components.ts';
@@ -42,10 +44,16 @@ const telemetry: Telemetry = {
   warn: () => {},
 };
 
-export function createInstance(process: Process): Instance {
+/** Reads the layout from the table. Other instances take the latest one for granted. */
+export function createGuardedInstance(process: Process): Instance {
+  const { table, layout } = guardLayout(process.table, process.clock);
+  return createInstance({ ...process, table }, layout);
+}
+
+export function createInstance(process: Process, layout?: Layout): Instance {
   const { clock, random } = process;
   const meter = createPrometheusMeter();
-  const store = createAwsStore({ ...process, meter, telemetry });
+  const store = createAwsStore({ ...process, meter, telemetry, layout });
   const components = createComponents({
     // Simulated time is in whole milliseconds.
     clock: { ...clock, wait: (ms, signal) => clock.wait(Math.ceil(ms), signal) },
@@ -80,9 +88,9 @@ export class DeliveryStage extends Cluster<Instance> {
   #moment = 0;
   #hasChanged = false;
 
-  constructor(world: World, options: ClusterOptions) {
-    super(world, options, createInstance);
-    this.#calm = createInstance(world.process('calm', { faults: CALM, skewMs: 0 }));
+  constructor(world: World, options: ClusterOptions, create = createInstance) {
+    super(world, options, create);
+    this.#calm = create(world.process('calm', { faults: CALM, skewMs: 0 }));
     world.table.watch((change) => {
       this.#hasChanged = true;
       const [, id] = /^H([0-9a-f]{32})(?:\.\d+)?$/.exec(change.key.k) ?? [];

@@ -14,6 +14,8 @@ export class KeyRates {
   rate: KeyRate | undefined;
   /** The changes of the rate that were sent. Each may give every key its burst, and end its pause. */
   changes = 0;
+  /** The keys whose workers delay messages without a pause. */
+  readonly neverPaused = new Set<string>();
   readonly #source: Source;
   readonly #claimsMs = new Map<string, number[]>();
   readonly #pausedUntilMs = new Map<string, number>();
@@ -36,7 +38,8 @@ export class KeyRates {
       // The key of a message that retention has passed is unknown.
       if (!key || !log.isStored(at)) continue;
       if (isClaimed(was, place, usedMs)) this.#claim(key, usedMs);
-      if ((place.row?.delays ?? 0) > (was?.row?.delays ?? 0)) this.#pause(key, place.row.dueMs);
+      const isDelayed = (place.row?.delays ?? 0) > (was?.row?.delays ?? 0);
+      if (isDelayed && !this.neverPaused.has(key)) this.#pause(key, place.row.dueMs);
     }
   }
 

@@ -21,8 +21,13 @@ const subjects = either(
   group((chance) => (chance.percent(50) ? { backoff: NO_BACKOFF } : {}), TO_QUEUE),
 );
 
-async function begin(world, options) {
-  return withBackups(await subjects.begin(world, options), options.seed, unfinished);
+/** Takes backups of the stage that `begin` sets up, and ends by restoring each. */
+export function restoring(begin) {
+  return {
+    begin: async (world, options) =>
+      withBackups(await begin(world, options), options.seed, unfinished),
+    finish: (stage) => restoreEach(stage, checkRestored),
+  };
 }
 
 function unfinished(stage) {
@@ -67,8 +72,7 @@ async function checkRestored(stage, process, { owed, step }) {
 export const RESTORE_SCENARIO = {
   ...RACING,
   name: 'restoring',
-  begin,
-  finish: (stage) => restoreEach(stage, checkRestored),
+  ...restoring(subjects.begin),
   cast: [
     { work: publish, clients: 2, rounds: 6 },
     { work: anyOutcome, clients: 3, rounds: 8 },

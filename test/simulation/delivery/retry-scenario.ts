@@ -70,6 +70,7 @@ async function failNew(stage: DeliveryStage): Promise<void> {
 async function retryAll(stage: DeliveryStage): Promise<number | undefined> {
   let cursor: RetryCursor | undefined;
   let count = 0;
+  stage.subject.ledger.retryWaits.mayEndEarly = true;
   do {
     const heard = await stage.call((instance) =>
       retryWaiting(instance, [stage.subject.reference], { cursor }),

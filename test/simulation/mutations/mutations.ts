@@ -40,6 +40,7 @@ import { ROUTING_MUTATIONS } from './routing-mutations.ts';
 import { ROW_MUTATIONS } from './row-mutations.ts';
 import { SCHEDULE_MUTATIONS } from './schedule-mutations.ts';
 import { SEGMENT_MUTATIONS } from './segment-mutations.ts';
+import { TENANT_MUTATIONS } from './tenant-mutations.ts';
 import { THROTTLING_MUTATIONS } from './throttling-mutations.ts';
 import { UPGRADE_MUTATIONS } from './upgrade-mutations.ts';
 import { VALUE_MUTATIONS } from './value-mutations.ts';
@@ -82,6 +83,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ROW_MUTATIONS,
   ...QUEUE_MUTATIONS,
   ...FAIR_MUTATIONS,
+  ...TENANT_MUTATIONS,
   ...CRASH_MUTATIONS,
   ...PUSH_MUTATIONS,
   ...MQTT_MUTATIONS,

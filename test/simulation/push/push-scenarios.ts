@@ -46,7 +46,7 @@ const ownersOf = (stage: PushStage) =>
   [...stage.entries.keys()].map((group) => ({ stream: STREAM, group }));
 const anyOwner = (stage: PushStage) => ownersOf(stage)[stage.chance.below(stage.entries.size)];
 
-function someTarget({ chance }: PushStage) {
+export function someTarget({ chance }: PushStage) {
   return { function: 'f', batch_size: 1 + chance.below(3), concurrency: 1 + chance.below(3) };
 }
 
@@ -58,7 +58,7 @@ const publish: Work<PushStage> = (stage) =>
 
 const publishPairs: Work<PushStage> = (stage) => publishKeys(stage, [0, 1, 0, 1, 0, 1]);
 
-async function publishKeys(stage: PushStage, keys: readonly number[]): Promise<void> {
+export async function publishKeys(stage: PushStage, keys: readonly number[]): Promise<void> {
   const records = keys.map((key) => ({
     body: Buffer.from('m'),
     contentType: 'text/plain',
@@ -137,7 +137,7 @@ const replace: Work<PushStage> = async (stage) => {
   await stage.call((instance) => setTarget(instance, GROUP, { principal, fields }));
 };
 
-const schedule: Work<PushStage> = async (stage) => {
+export const schedule: Work<PushStage> = async (stage) => {
   await stage.call((instance) => startDueRunners(instance, instance.clock.nowMs() + 1));
 };
 
@@ -211,7 +211,7 @@ function unfinished(stage: PushStage): readonly string[] {
     .map(({ entry }) => entry.name);
 }
 
-async function followSchedule(stage: PushStage, hasWork: () => boolean): Promise<void> {
+export async function followSchedule(stage: PushStage, hasWork: () => boolean): Promise<void> {
   for (let round = 0; hasWork(); round++) {
     demand(round < ROUNDS_MAX, 'WOKEN_FOREVER', () => `${unfinished(stage)}`);
     await stage.calmly(async (instance) => {
@@ -222,10 +222,14 @@ async function followSchedule(stage: PushStage, hasWork: () => boolean): Promise
   }
 }
 
-/** The schedule alone must finish every message, and then have nothing left. */
 async function finish(stage: PushStage): Promise<void> {
   if (!stage.isUnreliable && !stage.hasGivenUp)
     demand(unfinished(stage).length === 0, 'LEFT_TO_THE_SCHEDULE', () => `${unfinished(stage)}`);
+  await finishBySchedule(stage);
+}
+
+/** The schedule alone must finish every message, and then have nothing left. */
+export async function finishBySchedule(stage: PushStage): Promise<void> {
   // A refusing receiver recovers by itself, and goes on checking its calls.
   if (!stage.receiver) stage.handler = () => DONE;
   await followSchedule(stage, () => stage.wakeItem !== undefined);

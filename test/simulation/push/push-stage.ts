@@ -233,11 +233,15 @@ export class PushStage extends Cluster<Instance> {
     return { kind: 'unavailable', code: 'aborted' };
   }
 
-  /** PROTOCOL R28, on the decided state of the table. */
   #check(): void {
     if (this.#violation) throw this.#violation;
     if (!this.#hasChanged || this.tail === undefined) return;
     this.#hasChanged = false;
+    this.checkGroups();
+  }
+
+  /** PROTOCOL R28, on the decided state of the table. */
+  protected checkGroups(): void {
     for (const { entry, next, places } of this.consumers()) {
       if (entry.push === undefined) continue;
       const isWaiting = !entry.push.paused && places.values().some(isAlive);

@@ -13,9 +13,11 @@ import { REDRIVE_SCENARIO } from '../delivery/redrive-scenario.ts';
 import { RESTORE_SCENARIO } from '../delivery/restore-scenario.ts';
 import { RETRY_SCENARIOS } from '../delivery/retry-scenario.ts';
 import { RETURN_SCENARIOS } from '../delivery/return-scenario.ts';
+import { TENANT_SCENARIOS } from '../delivery/tenant-scenarios.ts';
 import { STORM } from '../faults.ts';
 import { MQTT_SCENARIOS } from '../mqtt/mqtt-scenarios.ts';
 import { PUSH_SCENARIOS } from '../push/push-scenarios.ts';
+import { PUSHED_TENANTS_SCENARIO } from '../push/tenant-scenarios.ts';
 import { BUCKET_SCENARIO } from './bucket-scenario.ts';
 import { BULK_SCENARIOS } from './bulk-scenarios.ts';
 import {
@@ -249,7 +251,9 @@ export const SCENARIOS: readonly Scenario[] = [
   ...HOLD_SCENARIOS,
   ...FAIR_SCENARIOS,
   ...RATE_SCENARIOS,
+  ...TENANT_SCENARIOS,
   ...PUSH_SCENARIOS,
+  PUSHED_TENANTS_SCENARIO,
   ...MQTT_SCENARIOS,
   ELECTION_SCENARIO,
   { name: 'upgrading', begin: beginUpgrade, cast: [], finish: async () => {} },
