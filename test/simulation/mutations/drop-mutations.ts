@@ -157,8 +157,8 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: 'lib/services/groups/redrive-group.ts',
-        find: '!selection.discards && { first',
-        replace: 'settings.deadLetter && !selection.discards && { first',
+        find: '!discards && { first',
+        replace: 'settings.deadLetter && !discards && { first',
       },
     ],
   },

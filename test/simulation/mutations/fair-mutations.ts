@@ -186,8 +186,8 @@ export const FAIR_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: RATE,
-        find: 'nextTick(timeMs - burstMsOf(rate))',
-        replace: 'nextTick(timeMs + rate.perMs)',
+        find: '= nextTick(timeMs - burstMsOf(rate))',
+        replace: '= nextTick(timeMs + rate.perMs)',
       },
     ],
   },
