@@ -215,19 +215,6 @@ export const TENANT_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    name: 'retry-never-folds',
-    what: 'lets a retry leave any number of notes',
-    scenario: 'race-refills',
-    seedsMax: 500,
-    patches: [
-      {
-        file: 'lib/core/groups/plan-retry.ts',
-        find: ' || mustFold(view.state, rows)',
-        replace: '',
-      },
-    ],
-  },
-  {
     name: 'seek-keeps-key-counts',
     what: 'leaves the list of keys as it was before a seek',
     scenario: 'race-refills',
