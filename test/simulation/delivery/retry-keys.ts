@@ -10,14 +10,8 @@ export class RetryKeys {
   openRetryRuns = 0;
   /** The most writers without a version since the root last had room for a note. */
   #writers = 0;
-  /**
-   * The counts serve only reports. A refill recounts a key's last rows, and may include one whose note it could not fold,
-   * or miss one that a `retry` is moving. The counts are exact again once the list has been empty.
-   */
-  #mayMiscount = false;
 
   check(root: GroupState, places: Places, keyOf: (at: number) => Uint8Array | undefined): void {
-    this.#mayMiscount ||= root.retryNotes?.size > NOTES_MAX || this.openRetryRuns > 0;
     const entries = new Map(retryKeysOf(root).map((entry) => [entry.hash, entry]));
     const parked = [...places].filter(([, { row }]) => row?.isParked && row.owner);
     for (const [at, { row }] of parked) {
@@ -26,13 +20,8 @@ export class RetryKeys {
     }
     for (const { hash, count } of entries.values()) {
       const actual = parked.filter(([, { row }]) => row.owner.hash === hash).length;
-      demand(
-        count === actual || this.#mayMiscount,
-        'WRONG_RETRY_COUNT',
-        () => `${count} under ${hash}, not ${actual}`,
-      );
+      demand(count === actual, 'WRONG_RETRY_COUNT', () => `${count} under ${hash}, not ${actual}`);
     }
-    this.#mayMiscount &&= root.retryKeys !== undefined || root.retryNotes !== undefined;
     this.#checkNotes(root);
   }
 

@@ -188,9 +188,7 @@ export const TENANT_MUTATIONS: readonly Mutation[] = [
     what: 'removes notes without adding them to the list',
     scenario: 'tenant-down',
     seedsMax: 500,
-    patches: [
-      { file: KEYS, find: 'waitingKeys([...retryKeys, ...effects])', replace: 'retryKeys' },
-    ],
+    patches: [{ file: KEYS, find: 'summed([...retryKeys, ...effects])', replace: 'retryKeys' }],
   },
   {
     name: 'notes-lost-in-join',
