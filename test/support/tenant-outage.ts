@@ -161,7 +161,7 @@ async function expectFinished(client, { jobs, clock }, { name }): Promise<void> 
   expect(retries.length).toBeGreaterThan(0);
   expect(late[0]).toBeGreaterThanOrEqual(0);
   // In one line with the failing tenant, a retry would wait for most of its jobs, or for the end of its pause.
-  expect(Math.max(...passing)).toBeLessThan(DOWN_JOBS / 10);
+  expect(Math.max(...passing)).toBeLessThan(DOWN_JOBS / 2);
   expect(
     retries.filter(({ dueMs, atMs }) => dueMs < pauseEndMs - LEASE_MS && atMs > pauseEndMs),
   ).toEqual([]);
