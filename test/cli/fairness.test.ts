@@ -69,7 +69,7 @@ test('K12: status says when a paused key goes on, and finds the queue healthy', 
   const { code, out } = await runCli('status --check', { env: { VARVE_URL: url } });
 
   expect(readyMs - Date.now()).toBeGreaterThan(3_000_000);
-  expect(out).toContain(`"acme" goes on last, at ${new Date(readyMs).toISOString()}`);
+  expect(out).toContain(`"acme" waits longest, until ${new Date(readyMs).toISOString()}`);
   expect(out).toMatch(/^jobs +"acme" +2 +0 +\d{4}-/m);
   expect(out).toMatch(/^jobs +queue +healthy /m);
   expect(code).toBe(0);
