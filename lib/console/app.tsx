@@ -6,6 +6,8 @@ import { optional } from '../health/loading.ts';
 import { duration } from '../health/units.ts';
 import { GroupView } from './groups/group.tsx';
 import { Overview } from './health/overview.tsx';
+import { GroupKeyView } from './keys/group-key.tsx';
+import { QueueKeyView } from './keys/queue-key.tsx';
 import { QueueView } from './queues/queue.tsx';
 import { Delayed } from './routing/delayed.tsx';
 import { Exchanges, ExchangeView } from './routing/exchanges.tsx';
@@ -14,8 +16,9 @@ import { Schedules } from './routing/schedules.tsx';
 import { time } from './shared/format.ts';
 import { Form, Toast } from './shared/forms.tsx';
 import { Await, Heading, Problem, Tabs } from './shared/layout.tsx';
-import { currentPath, href } from './shared/location.ts';
+import { currentPath, currentQuery, href } from './shared/location.ts';
 import { INTERVAL_MS, Session, useEvent, usePoll } from './shared/polling.ts';
+import { Scope } from './shared/scope.ts';
 import {
   BASE_URL,
   client,
@@ -41,16 +44,48 @@ const SECTIONS = {
   Policies: '#/policies',
 };
 
+/** The page of a queue or group, which the parameter `key` turns into that of one key. */
+function ScopedView({
+  path,
+  whole,
+  ofKey,
+}: {
+  path: readonly string[];
+  whole: VNode;
+  ofKey: (key: string) => VNode;
+}): VNode {
+  const { key } = currentQuery();
+  return (
+    <Scope.Provider key={href(path, { key })} value={{ path, ...(key && { key }) }}>
+      {key ? ofKey(key) : whole}
+    </Scope.Provider>
+  );
+}
+
 function View({ path: [section = '', name, tab, group] }: { path: readonly string[] }): VNode {
   if ((section === 'streams' || section === 'super-streams') && name && group)
-    return <GroupView key={group} parent={[section, name]} name={group} />;
+    return (
+      <ScopedView
+        path={[section, name, 'groups', group]}
+        whole={<GroupView parent={[section, name]} name={group} />}
+        ofKey={(key) => <GroupKeyView parent={[section, name]} name={group} messageKey={key} />}
+      />
+    );
+  if (section === 'queues' && name)
+    return (
+      <ScopedView
+        path={[section, name]}
+        whole={<QueueView name={name} tab={tab} />}
+        ofKey={(key) => <QueueKeyView name={name} messageKey={key} />}
+      />
+    );
   switch (section) {
     case '':
       return <Overview />;
     case 'streams':
       return name ? <StreamView name={name} tab={tab} /> : <Overview only="streams" />;
     case 'queues':
-      return name ? <QueueView name={name} tab={tab} /> : <Overview only="queues" />;
+      return <Overview only="queues" />;
     case 'super-streams':
       return name ? <SuperStreamView name={name} tab={tab} /> : <SuperStreams />;
     case 'exchanges':
@@ -100,7 +135,7 @@ function App(): VNode {
   useLayoutEffect(() => {
     main.current?.focus();
     scrollTo(0, 0);
-  }, [resource, path[3]]);
+  }, [resource, path[3], currentQuery()['key']]);
   return (
     <>
       <header>

@@ -12,12 +12,23 @@ interface Props {
   readonly info: GroupInfo;
 }
 
+function isDirect(exchange: unknown): boolean {
+  return exchange === '' || exchange === 'amq.default';
+}
+
+/** The dead-letter queue, if the settings name one that the user may know of. */
+export function directQueueOf(settings: Readonly<Record<string, unknown>>): string | undefined {
+  const { dead_letter_exchange: exchange, dead_letter_routing_key: queue } = settings;
+  return isDirect(exchange) && typeof queue === 'string' && queue !== HIDDEN_NAME
+    ? queue
+    : undefined;
+}
+
 export function DeadLetters({ source, info }: Props): VNode | null {
-  const { dead_letter_exchange: exchange, dead_letter_routing_key: queue } = info.settings;
-  const isDirect = exchange === '' || exchange === 'amq.default';
-  if (isDirect && typeof queue === 'string' && queue !== HIDDEN_NAME)
-    return <InQueue source={source} info={info} queue={queue} />;
-  if (isDirect || typeof exchange !== 'string' || exchange === HIDDEN_NAME) return null;
+  const { dead_letter_exchange: exchange } = info.settings;
+  const queue = directQueueOf(info.settings);
+  if (queue !== undefined) return <InQueue source={source} info={info} queue={queue} />;
+  if (isDirect(exchange) || typeof exchange !== 'string' || exchange === HIDDEN_NAME) return null;
   return (
     <p>
       Dead letters go to the exchange <a href={href(['exchanges', exchange])}>{exchange}</a>.

@@ -7,13 +7,14 @@ import { type DescribedGroup, type HeldMessage, keyAt, streamOf } from '../../he
 import { loadEach } from '../../health/loading.ts';
 import { plural } from '../../health/units.ts';
 import { time } from '../shared/format.ts';
-import { Action } from '../shared/forms.tsx';
-import { KeyLink } from '../shared/key-link.tsx';
+import { Action, Form, Input } from '../shared/forms.tsx';
+import { historyLink, KeyLink } from '../shared/key-link.tsx';
 import { Await, Card, Table, Tabs } from '../shared/layout.tsx';
-import { currentQuery, withQuery } from '../shared/location.ts';
+import { currentPath, currentQuery, href, navigate, withQuery } from '../shared/location.ts';
 import { Failures, StoredMessage } from '../shared/message.tsx';
 import { Pager, usePage } from '../shared/paging.tsx';
 import { usePoll } from '../shared/polling.ts';
+import { useMayRepair, useSelection } from '../shared/scope.ts';
 import { client } from '../shared/session.ts';
 import { ErrorTypes } from './error-types.tsx';
 import { WaitingTypes } from './waiting.tsx';
@@ -45,7 +46,7 @@ function useKeyLinks(
     [idOf(one), await keyAt(client, streamOf(described, one), one.offset)] as const;
   const { data } = usePoll((signal) => loadEach(deliveries, signal, load), deliveries.map(idOf), 0);
   const keys = new Map(data);
-  return (one) => <KeyLink stream={streamOf(described, one)} value={keys.get(idOf(one))} />;
+  return (one) => <KeyLink value={keys.get(idOf(one))} />;
 }
 
 /** The first list that has messages. */
@@ -59,8 +60,17 @@ export function Deliveries(described: DescribedGroup): VNode {
   const { status: requested = '', at } = currentQuery();
   const [initial] = useState(initialStatus(info));
   const status = Object.hasOwn(TITLES, requested) ? (requested as Delivery['status']) : initial;
-  const page = usePage((options) => group.deliveries({ ...options, status }), idOf);
-  const keyLink = useKeyLinks(described, (status === 'dead' && page.data?.items) || []);
+  const selection = useSelection();
+  const mayRepair = useMayRepair();
+  const isOfKey = selection.key !== undefined;
+  // A search for a key reads messages, so it is not polled.
+  const page = usePage(
+    (range) => group.deliveries({ ...range, ...selection, status }),
+    idOf,
+    isOfKey ? 0 : 1,
+  );
+  const showsKeys = status === 'dead' && !isOfKey;
+  const keyLink = useKeyLinks(described, (showsKeys && page.data?.items) || []);
   const selected = page.data?.items.find((one) => idOf(one) === at);
   const link = (to: string) => withQuery({ status: to, after: '', at: '' });
   return (
@@ -73,15 +83,17 @@ export function Deliveries(described: DescribedGroup): VNode {
       {status === 'dead' && Boolean(page.data?.items.length) && (
         <ErrorTypes
           shown={page.data?.items.map(idOf).join()}
-          load={() => group.errors()}
-          redrive={async (errorType) =>
-            `Requeued ${plural(await group.redrive({ errorType }), 'message')}.`
-          }
+          source={group}
+          mayRedrive={mayRepair}
+          redrive={async (which) => `Requeued ${plural(await group.redrive(which), 'message')}.`}
         />
       )}
       {status === 'ready' && info.ready > 0 && <WaitingTypes source={group} />}
       <div class="split">
-        <Card title="Messages">
+        <Card
+          title="Messages"
+          tools={<KeyTools described={described} sample={page.data?.items[0]} />}
+        >
           <Await value={page}>
             {({ items, next }) => (
               <>
@@ -96,7 +108,7 @@ export function Deliveries(described: DescribedGroup): VNode {
                       (one) => <a href={withQuery({ status, at: idOf(one) })}>{idOf(one)}</a>,
                       'number',
                     ],
-                    ...(status === 'dead' ? [['Key', keyLink, 'nowrap'] as const] : []),
+                    ...(showsKeys ? [['Key', keyLink, 'nowrap'] as const] : []),
                     ['Attempt', ({ attempt }) => attempt, 'number'],
                     ['Error', summaryOf, 'preview'],
                     status === 'dead'
@@ -122,6 +134,28 @@ export function Deliveries(described: DescribedGroup): VNode {
   );
 }
 
+/** Leads to a key's view, and from there to its history. In a super stream, a listed message tells the key's partition. */
+function KeyTools({
+  described,
+  sample,
+}: {
+  described: DescribedGroup;
+  sample: Delivery | undefined;
+}): VNode | null {
+  const { key: shown } = useSelection();
+  if (shown !== undefined) {
+    if (described.info.partitions && !sample) return null;
+    const stream = sample ? streamOf(described, sample) : described.source;
+    return <a href={historyLink(stream, shown)}>History in the stream</a>;
+  }
+  return (
+    <Form style="row" submit={({ key }) => navigate(href(currentPath(), { key }))}>
+      <Input label="Exact key" name="key" required />
+      <button type="submit">Open</button>
+    </Form>
+  );
+}
+
 function Failure({
   group,
   delivery,
@@ -132,12 +166,13 @@ function Failure({
   stream: string;
 }): VNode {
   const { offset, history, status, partition } = delivery;
+  const hasActions = useMayRepair() && status === 'dead' && partition === undefined;
   return (
     <Card
       title={`Message ${idOf(delivery)}`}
       tools={
         <>
-          {status === 'dead' && partition === undefined && (
+          {hasActions && (
             <Action
               label="Redrive message"
               title={`Redrive message ${offset}?`}
@@ -148,7 +183,7 @@ function Failure({
               <p>A worker will receive it again.</p>
             </Action>
           )}
-          {status === 'dead' && partition === undefined && (
+          {hasActions && (
             <Action
               label="Discard message"
               tone="danger"

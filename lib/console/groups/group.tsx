@@ -4,7 +4,7 @@ import type { VNode } from 'preact';
 import type { Group, GroupInfo } from '../../client/connect.ts';
 import { backlogOf } from '../../health/backlog.ts';
 import { isHeld, severity } from '../../health/diagnosis.ts';
-import { groupRetriesText, shownSettings } from '../../health/setting-text.ts';
+import { groupRetriesText } from '../../health/setting-text.ts';
 import { count, plural } from '../../health/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { CreateGroup, EditGroup, groupOf, type Parent } from '../editing/resources.tsx';
@@ -15,7 +15,7 @@ import { Action, Input, PositionInput } from '../shared/forms.tsx';
 import { Await, Badge, Card, Fields, Heading, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
-import { Retries } from '../shared/settings.tsx';
+import { GroupSettings, Retries } from '../shared/settings.tsx';
 import { type GroupStatus, seriesOf } from '../streams/stream-status.ts';
 import { DeadLetters } from './dead-letters.tsx';
 import { Deliveries } from './deliveries.tsx';
@@ -129,7 +129,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
               </Card>
               <Card title="Settings" tools={<EditGroup group={group} settings={info.settings} />}>
                 <Retries text={groupRetriesText(info.settings)} />
-                <Fields values={shownSettings(info.settings)} />
+                <GroupSettings settings={info.settings} />
                 <div class="row">
                   <Delete name={name} resource={group} next={href(parent)}>
                     This permanently deletes the group’s position and failures. The messages stay in
@@ -156,7 +156,9 @@ function Actions({
 }): VNode {
   return (
     <>
-      {(info.ready > 0 || info.push?.state === 'unavailable') && <RetryNow source={group} />}
+      {(info.ready > 0 || info.push?.state === 'unavailable') && (
+        <RetryNow source={group} isMain={info.dead === 0} />
+      )}
       {info.dead > 0 && (
         <Action
           label="Redrive"

@@ -8,6 +8,7 @@ import { count, duration } from '../../health/units.ts';
 import type { Parent } from '../editing/resources.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
 import { record, type Sample } from '../health/history.ts';
+import { NoticeText } from '../shared/key-link.tsx';
 import { Card, Fields, Problem } from '../shared/layout.tsx';
 import { withQuery } from '../shared/location.ts';
 import { cached, usePoll } from '../shared/polling.ts';
@@ -104,7 +105,9 @@ function Held(described: DescribedGroup): VNode {
   if (message === undefined) return <Problem error={error} />;
   return (
     <div class="notice bad">
-      <p>{heldText(message)}</p>
+      <p>
+        <NoticeText text={heldText(message)} keys={[message.key]} />
+      </p>
       <p>
         Fix the handler and redrive{' '}
         <a href={withQuery({ status: 'dead', after: '', at: idOf(message) })}>this message</a>, or

@@ -8,6 +8,7 @@ import { count, plural } from '../../health/units.ts';
 import { confirmation, Delete, Editor } from '../editing/editor.tsx';
 import { time } from '../shared/format.ts';
 import { Action } from '../shared/forms.tsx';
+import { NoticeText } from '../shared/key-link.tsx';
 import { Await, Badge, Card, Fields } from '../shared/layout.tsx';
 import { usePoll } from '../shared/polling.ts';
 
@@ -93,7 +94,9 @@ function fieldsOf({
     URL: info.url?.replace(/\?.*/, '?…'),
     'Last error': error && `${error.code} at ${time(error.at)}`,
     'The target said': errorText(error?.error),
-    'Failing keys': keys && failingKeysText(keys, time),
+    'Failing keys': keys && (
+      <NoticeText text={failingKeysText(keys, time)} keys={keys.map(({ key }) => key)} />
+    ),
     'Refused messages': refused?.map(refusedMessage).join(', '),
     'Key order broken':
       broken && `after offset ${broken.offset} of ${broken.stream} failed, at ${time(broken.at)}`,

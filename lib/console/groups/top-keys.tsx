@@ -1,19 +1,20 @@
 /** The keys of a fair queue or group with the most messages waiting, in flight and retrying. */
 import type { VNode } from 'preact';
-import type { GroupInfo, KeyLoad } from '../../client/connect.ts';
-import { count } from '../../health/units.ts';
+import type { KeyLoad } from '../../client/connect.ts';
+import { count, plural } from '../../health/units.ts';
 import { asFields } from '../../wire/fields.ts';
 import { time } from '../shared/format.ts';
+import { KeyLink } from '../shared/key-link.tsx';
 import { Card, Table } from '../shared/layout.tsx';
 
 interface TopKeysProps {
   keys: readonly KeyLoad[];
-  settings: GroupInfo['settings'];
+  settings: Readonly<Record<string, unknown>>;
 }
 
 const READY_COLUMN = [
-  'Goes on',
-  ({ ready_at: readyMs }: KeyLoad) => (readyMs === undefined ? 'now' : time(readyMs)),
+  'Held back until',
+  ({ ready_at: readyMs }: KeyLoad) => time(readyMs),
   'number',
 ] as const;
 
@@ -22,13 +23,23 @@ export function TopKeys({ keys, settings }: TopKeysProps): VNode {
   const hasRate = messages !== undefined;
   return (
     <Card title="Busiest keys">
-      {hasRate && <p>{`Each key gets ${messages} in ${per}, and at most ${burst} at once.`}</p>}
+      {hasRate && (
+        <p>
+          Each key gets {plural(Number(messages), 'message')} in {String(per)}.
+          {Number(burst) > 1 && ` After a quiet time, its first ${burst} go without a wait.`}
+        </p>
+      )}
       <Table
         rows={keys}
         id={({ key }) => JSON.stringify(key)}
         empty="No key is known to be waiting or in flight."
         columns={[
-          ['Key', ({ key }) => key ?? <span class="muted">no key</span>, 'preview'],
+          [
+            'Key',
+            ({ key }) =>
+              key === null ? <span class="muted">no key</span> : <KeyLink value={key} />,
+            'preview',
+          ],
           ['Waiting', ({ waiting }) => count(waiting), 'number'],
           ['In flight', ({ inflight }) => count(inflight), 'number'],
           ['Retrying', ({ retrying = 0 }) => count(retrying), 'number'],

@@ -1,24 +1,30 @@
 /** The messages of a group or queue that wait for a backoff or delay, and the retry that makes them due now. */
 import type { VNode } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Group, Retried } from '../../client/connect.ts';
 import { retryText } from '../../health/retry-text.ts';
-import { count } from '../../health/units.ts';
-import { Action } from '../shared/forms.tsx';
-import { Await } from '../shared/layout.tsx';
+import { keyText } from '../../health/units.ts';
+import { noticeParts } from '../shared/format.ts';
+import { NoticeText } from '../shared/key-link.tsx';
+import { LongAction } from '../shared/long-action.tsx';
 import { usePoll } from '../shared/polling.ts';
+import { useMayRepair, useSelection } from '../shared/scope.ts';
 import { ErrorTable } from './error-types.tsx';
 
 type Source = Pick<Group, 'errors' | 'retry'>;
 
+const HOW_TO_END_A_PAUSE = 'open that key and press Retry now';
+
 /** Does not poll, because counting reads every waiting message. */
 export function WaitingTypes({ source }: { source: Source }): VNode {
-  const counts = usePoll(() => source.errors({ waiting: true }), [], 0);
+  const selection = useSelection();
+  const counts = usePoll((signal) => source.errors({ ...selection, waiting: true, signal }), [], 0);
+  const retry = (errorType: string) => <RetryNow source={source} errorType={errorType} />;
   return (
     <ErrorTable
       kind="waiting"
+      source={source}
       counts={counts}
-      action={(errorType) => <RetryNow source={source} errorType={errorType} />}
+      action={useMayRepair() ? retry : undefined}
     />
   );
 }
@@ -26,66 +32,49 @@ export function WaitingTypes({ source }: { source: Source }): VNode {
 interface RetryProps {
   readonly source: Source;
   readonly errorType?: string;
+  readonly isMain?: boolean;
 }
 
-export function RetryNow({ source, errorType }: RetryProps): VNode {
-  const selection = errorType === undefined ? {} : { errorType };
-  const [progress, setProgress] = useState<Retried>();
-  const running = useRef<AbortController>(null);
-  const run = async (): Promise<string> => {
-    running.current = new AbortController();
-    const { signal } = running.current;
-    let total: Retried = { retried: 0, last_attempt: 0, would_drop: false };
-    const onProgress = (sofar: Retried): void => {
-      total = sofar;
-      setProgress(sofar);
-    };
-    try {
-      return retryText(await source.retry({ ...selection, onProgress, signal }), false);
-    } catch (error) {
-      if (error !== signal.reason) throw error;
-      return `Stopped. ${retryText(total, false)}`;
-    }
-  };
-  const onClose = (): void => {
-    running.current?.abort();
-    setProgress(undefined);
-  };
+function pausedKeys({ still_paused: paused }: Retried): string[] {
+  return paused?.keys.map(({ key }) => key) ?? [];
+}
+
+function outcomeOf(total: Retried): string {
+  return noticeParts(retryText(total, false, HOW_TO_END_A_PAUSE), pausedKeys(total)).join('');
+}
+
+export function RetryNow({ source, errorType, isMain }: RetryProps): VNode | null {
+  const selection = { ...useSelection(), ...(errorType !== undefined && { errorType }) };
+  if (!useMayRepair()) return null;
+  const ofKey = selection.key === undefined ? '' : ` of ${keyText(selection.key)}`;
   return (
-    <Action
+    <LongAction
       label={errorType === undefined ? 'Retry now' : 'Retry these now'}
-      title={`Retry the waiting messages${errorType === undefined ? '' : ' with this error'} now?`}
-      run={run}
+      title={`Retry the waiting messages${ofKey}${errorType === undefined ? '' : ' with this error'} now?`}
+      tone={isMain ? 'primary' : undefined}
+      verb="made due"
+      preview={async (signal) => {
+        const total = await source.retry({ ...selection, dryRun: true, signal });
+        return (
+          <p class={total.last_attempt > 0 || total.still_paused ? 'notice warn' : ''}>
+            <NoticeText
+              text={retryText(total, true, HOW_TO_END_A_PAUSE)}
+              keys={pausedKeys(total)}
+            />
+          </p>
+        );
+      }}
+      run={async ({ signal, onProgress }) => {
+        const report = (sofar: Retried): void => onProgress(sofar.retried, outcomeOf(sofar));
+        return outcomeOf(await source.retry({ ...selection, signal, onProgress: report }));
+      }}
     >
       {errorType && (
         <p>
           <code>{errorType}</code>
         </p>
       )}
-      <Preview
-        load={(signal) => source.retry({ ...selection, dryRun: true, signal })}
-        onClose={onClose}
-      />
-      <p>They keep their attempts. Back stops a retry that is under way.</p>
-      {progress && <p>{count(progress.retried)} made due so far.</p>}
-    </Action>
-  );
-}
-
-interface PreviewProps {
-  load(signal: AbortSignal): Promise<Retried>;
-  /** Called when the dialog goes. */
-  onClose(): void;
-}
-
-function Preview({ load, onClose }: PreviewProps): VNode {
-  const preview = usePoll(load, [], 0);
-  useEffect(() => onClose, []);
-  return (
-    <Await value={preview}>
-      {(total) => (
-        <p class={total.last_attempt > 0 ? 'notice warn' : ''}>{retryText(total, true)}</p>
-      )}
-    </Await>
+      <p>They keep their attempts.</p>
+    </LongAction>
   );
 }

@@ -2,6 +2,7 @@
 import type { VNode } from 'preact';
 import { commandLine } from '../../health/command-line.ts';
 import type { Finding, Remedy } from '../../health/diagnosis.ts';
+import { NoticeText } from '../shared/key-link.tsx';
 import { Badge } from '../shared/layout.tsx';
 import { BASE_URL } from '../shared/session.ts';
 
@@ -18,16 +19,17 @@ export function Findings({ findings }: { findings: readonly Finding[] }): VNode 
   );
 }
 
-/** The causes and fixes, which are too long for a badge. */
+/** The causes and fixes, which are too long for a badge. The pages show the errors of retries, and so omit the command for them. */
 export function Advice({ findings }: { findings: readonly Finding[] }): VNode {
   return (
     <>
       {findings.map(
-        ({ tone, advice, remedies }) =>
+        ({ tone, advice, remedies, keys, isRetrying }) =>
           advice &&
+          !isRetrying &&
           (remedies ? (
             <div key={advice} class={`notice advice ${tone}`}>
-              {advice}.
+              <NoticeText text={advice} keys={keys} />.
               <Remedies
                 title="Without losing a message"
                 remedies={remedies.filter((one) => !one.removesMessages)}
@@ -39,7 +41,7 @@ export function Advice({ findings }: { findings: readonly Finding[] }): VNode {
             </div>
           ) : (
             <p key={advice} class={`notice advice ${tone}`}>
-              {advice}.
+              <NoticeText text={advice} keys={keys} />.
             </p>
           )),
       )}

@@ -12,6 +12,7 @@ import { Code } from '../shared/message.tsx';
 import { PAGE_SIZE, Pager, Search } from '../shared/paging.tsx';
 import { Session, usePoll } from '../shared/polling.ts';
 import { Publish } from '../shared/publish.tsx';
+import { Scope } from '../shared/scope.ts';
 import { BASE_URL, client, credentials, refresh } from '../shared/session.ts';
 import { Advice, Findings } from './findings.tsx';
 import { MEASURE_NAMES, MEASURES, Plots, Trend } from './plots.tsx';
@@ -153,11 +154,18 @@ function Attention({ rows, isComplete }: { rows: readonly Row[]; isComplete: boo
           ['Where', labelledLink],
           [
             'Problem',
-            ({ findings }) => (
-              <>
-                <Findings findings={findings} />
+            ({ findings, path }) => (
+              <Scope.Provider value={path ? { path } : {}}>
+                <div class="row">
+                  <Findings findings={findings} />
+                  {path && findings.some(({ isRetrying }) => isRetrying) && (
+                    <a href={href(path, path[0] === 'queues' ? {} : { status: 'ready' })}>
+                      See their errors and keys
+                    </a>
+                  )}
+                </div>
                 <Advice findings={findings} />
-              </>
+              </Scope.Provider>
             ),
           ],
         ]}

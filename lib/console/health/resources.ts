@@ -15,6 +15,8 @@ import type { Kind } from './survey.ts';
 interface Problem {
   readonly name: string;
   readonly link: string;
+  /** Set for a queue or group. */
+  readonly path?: readonly string[];
   readonly label?: string;
   readonly findings: readonly Finding[];
 }
@@ -123,6 +125,7 @@ function problemsOf(parent: readonly [string, string], groups: readonly GroupSta
     .map(({ name, findings }) => ({
       name: `${parent[1]} / ${name}`,
       link: href([...parent, 'groups', name]),
+      path: [...parent, 'groups', name],
       ...(parent[0] === 'super-streams' && { label: 'super stream' }),
       findings,
     }));
@@ -176,8 +179,9 @@ async function superStreamRow(
 
 async function queueRow(name: string): Promise<Row> {
   const { info, isDeadLetterQueue, findings, samples } = await loadQueue(name);
-  const link = href(['queues', name]);
-  const problems = findings.length > 0 ? [{ name, link, findings }] : [];
+  const path = ['queues', name];
+  const link = href(path);
+  const problems = findings.length > 0 ? [{ name, link, path, findings }] : [];
   return {
     id: info.queue_id,
     name,

@@ -1,7 +1,7 @@
 /** One queue: its counts, its next messages and its settings. */
 
 import type { VNode } from 'preact';
-import { useRef } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { mqttRoleOf } from '../../health/diagnosis.ts';
 import { effectiveValues, queueRetriesText } from '../../health/setting-text.ts';
 import { bytes, count, duration } from '../../health/units.ts';
@@ -15,11 +15,11 @@ import { DelayedSummary } from '../shared/delayed-look.tsx';
 import { PublishTo, Removal } from '../shared/destination-actions.tsx';
 import { Action, Input } from '../shared/forms.tsx';
 import { Await, Fields, Heading, Tabs } from '../shared/layout.tsx';
-import { href } from '../shared/location.ts';
+import { currentQuery, href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 import { EffectiveSettings } from '../shared/settings.tsx';
-import { hasGroupLetters, Peek, redrive, usePeek } from './peek.tsx';
+import { hasGroupLetters, Peek, redrive, searchCautions, usePeek } from './peek.tsx';
 import { loadQueue, type QueueStatus } from './queue-status.ts';
 
 export function QueueView({
@@ -38,18 +38,7 @@ export function QueueView({
   return (
     <>
       <Heading kind={kindOf(loaded.data)} title={name}>
-        {loaded.data && (
-          <>
-            <Findings findings={loaded.data.findings} />
-            {(loaded.data.info.retrying > 0 || loaded.data.info.push?.state === 'unavailable') && (
-              <RetryNow source={client.queue(name)} />
-            )}
-            {loaded.data.info.ready > 0 && loaded.data.info.type !== 'mqtt' && (
-              <Redrive name={name} />
-            )}
-            <PublishTo kind="queue" name={name} type={loaded.data.info.type} />
-          </>
-        )}
+        {loaded.data && <Actions {...loaded.data} />}
       </Heading>
       <Await value={loaded}>
         {({ info, samples, findings }) => (
@@ -79,7 +68,12 @@ export function QueueView({
               <Peek info={info} />
             ) : (
               <>
-                {info.top_keys && <TopKeys keys={info.top_keys} settings={info.settings} />}
+                {info.top_keys && (
+                  <TopKeys
+                    keys={info.top_keys}
+                    settings={effectiveValues(info.effective_settings)}
+                  />
+                )}
                 <Plots kind="queues" samples={samples} />
                 {!mqttRoleOf(info) && (
                   <PushCard push={client.queue(name).push} isSet={info.push !== undefined} />
@@ -113,41 +107,69 @@ function kindOf(status: QueueStatus | undefined): string {
   return status?.isDeadLetterQueue ? 'Dead-letter queue' : 'Queue';
 }
 
-function Redrive({ name }: { name: string }): VNode {
+/** The main button is the one that repairs the queue, if it needs a repair. */
+function Actions({ info, findings, isDeadLetterQueue }: QueueStatus): VNode {
+  const { name, type } = info;
+  const isFailing = info.retrying > 0 || info.push?.state === 'unavailable';
+  return (
+    <>
+      <Findings findings={findings} />
+      {isFailing && <RetryNow source={client.queue(name)} isMain />}
+      {info.ready > 0 && type !== 'mqtt' && (
+        <Redrive name={name} isMain={isDeadLetterQueue && !isFailing} />
+      )}
+      <PublishTo kind="queue" name={name} type={type} isMain={!isFailing && !isDeadLetterQueue} />
+    </>
+  );
+}
+
+function Redrive({ name, isMain }: { name: string; isMain: boolean }): VNode {
+  const [moved, setMoved] = useState<number>();
   return (
     <Action
       label="Redrive"
       title={`Redrive the dead letters in ${name}?`}
-      run={({ reason, to, groups }) =>
+      tone={isMain ? 'primary' : undefined}
+      check={async ({ key }) => searchCautions(key)}
+      run={({ key, reason, to, groups }) =>
         redrive(name, {
+          ...(key && { key }),
           ...(reason && { reason }),
           ...(to ? { to } : { groups: groups === 'return' }),
-        })
+          onProgress: ({ redriven }) => setMoved(redriven),
+        }).finally(() => setMoved(undefined))
       }
     >
-      <p>
-        Waiting messages leave this queue and are delivered again, including those that a search
-        hides.
-      </p>
-      <Input label="Only with this reason" name="reason" placeholder="Any reason" />
-      <Input label="To this queue" name="to" placeholder="The queue that each died in" />
-      <GroupsInput name={name} />
+      <p>Waiting messages leave this queue and are delivered again.</p>
+      <RedriveInputs name={name} />
+      {moved !== undefined && <p>{count(moved)} moved so far.</p>}
     </Action>
   );
 }
 
-/** Returning needs a further permission, so it is the first choice only if the listed messages need it. */
-function GroupsInput({ name }: { name: string }): VNode {
+/** Returning the letters of groups needs a further permission, so it is the first choice only if the listed messages need it. */
+function RedriveInputs({ name }: { name: string }): VNode {
+  const { text } = currentQuery();
   return (
     <Await value={usePeek(name)}>
-      {(peeked) => (
-        <Input
-          label="Dead letters of groups"
-          name="groups"
-          initial={hasGroupLetters(peeked) ? 'return' : 'skip'}
-          choices={['skip', 'return']}
-          hint="A returned message reaches only the group that it died in."
-        />
+      {({ found }) => (
+        <>
+          <Input
+            label="Only with this key"
+            name="key"
+            initial={found.some(({ key }) => key === text) ? text : ''}
+            placeholder="Any key"
+          />
+          <Input label="Only with this reason" name="reason" placeholder="Any reason" />
+          <Input label="To this queue" name="to" placeholder="The queue that each died in" />
+          <Input
+            label="Dead letters of groups"
+            name="groups"
+            initial={hasGroupLetters(found) ? 'return' : 'skip'}
+            choices={['skip', 'return']}
+            hint="A returned message reaches only the group that it died in."
+          />
+        </>
       )}
     </Await>
   );

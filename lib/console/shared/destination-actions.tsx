@@ -16,7 +16,9 @@ export function PublishTo({
   kind,
   name,
   type,
+  isMain,
 }: {
+  isMain?: boolean;
   /** The queue type. Streams have none. */
   type?: string;
   kind: 'stream' | 'queue';
@@ -26,6 +28,7 @@ export function PublishTo({
   const destination = client[kind](name);
   return (
     <Publish
+      isMain={isMain}
       send={async (message) => {
         const {
           start,

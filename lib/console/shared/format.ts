@@ -13,6 +13,25 @@ export function time(ms: number | null | undefined): string {
   return local.toISOString().slice(0, 19).replace('T', ' ');
 }
 
+const NOTICE_TIME = /(?<=\b(?:at|since|until) )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
+
+/** Splits a notice at the `keys` that it quotes, which get the odd indexes. The times between them become local. */
+export function noticeParts(
+  text: string,
+  keys: readonly (string | null | undefined)[] = [],
+): string[] {
+  const patterns = keys.flatMap((key) =>
+    key ? JSON.stringify(key).replace(/[$()*+.?[\\\]^{|}]/g, '\\$&') : [],
+  );
+  const parts = patterns.length > 0 ? text.split(new RegExp(`(${patterns.join('|')})`)) : [text];
+  return parts.map((part, at) => (at % 2 === 1 ? part : part.replace(NOTICE_TIME, localOrSame)));
+}
+
+function localOrSame(utc: string): string {
+  const ms = Date.parse(utc);
+  return Number.isNaN(ms) ? utc : time(ms);
+}
+
 export function valueText(value: unknown): string {
   if (value === undefined || value === null) return '–';
   return typeof value === 'object' ? JSON.stringify(value) : String(value);

@@ -140,8 +140,10 @@ export function PositionInput(): VNode {
 interface ActionProps {
   label: string;
   title: string;
-  tone?: 'primary' | 'danger';
+  tone?: 'primary' | 'danger' | undefined;
   disabled?: boolean;
+  /** The dialog cannot be confirmed yet. */
+  isWaiting?: boolean;
   /** Returns the confirmation to show. */
   run: (values: Values) => Promise<string>;
   /** Returns what the user must accept before the action runs. */
@@ -209,6 +211,7 @@ function Dialog({
   label,
   title,
   tone = 'primary',
+  isWaiting,
   run,
   check,
   children,
@@ -244,7 +247,7 @@ function Dialog({
           <button type="button" onClick={close}>
             Back
           </button>
-          <button type="submit" class={tone}>
+          <button type="submit" class={tone} disabled={isWaiting}>
             {label}
           </button>
         </div>

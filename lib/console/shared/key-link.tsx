@@ -1,21 +1,48 @@
-/** A message's key, which links to all of its messages in a stream. */
+/** Keys as links, alone and within a notice. A key only ever becomes a text node and a query parameter. */
 import type { VNode } from 'preact';
-import { keyFilter } from './format.ts';
+import { useContext } from 'preact/hooks';
+import { keyText } from '../../health/units.ts';
+import { keyFilter, noticeParts } from './format.ts';
 import { href } from './location.ts';
+import { Scope } from './scope.ts';
 
 const SHOWN_CHARS_MAX = 200;
 
-/** A queue keeps no history, so its keys have no `stream`. */
+export function historyLink(stream: string, key: string): string {
+  return href(['streams', stream], { from: 'first', filter: keyFilter(key) });
+}
+
+/** Leads to the key's view in the current queue or group, or else to its messages in `stream`. */
 export function KeyLink({
   stream,
   value,
+  text = value?.slice(0, SHOWN_CHARS_MAX) ?? '–',
 }: {
-  stream: string | undefined;
+  stream?: string | undefined;
   value: string | null | undefined;
+  text?: string;
 }): VNode {
-  const text = value?.slice(0, SHOWN_CHARS_MAX) ?? '–';
-  if (stream === undefined || !value) return <span>{text}</span>;
+  const { path } = useContext(Scope);
+  // A browser would hide outer spaces, so such a key is quoted.
+  if (value && path)
+    return <a href={href(path, { key: value })}>{text === text.trim() ? text : keyText(text)}</a>;
+  if (value && stream !== undefined) return <a href={historyLink(stream, value)}>{text}</a>;
+  return <span>{text}</span>;
+}
+
+/** Wording that is shared with the commands, with local times, and with links for the `keys` that it quotes. */
+export function NoticeText({
+  text,
+  keys,
+}: {
+  text: string;
+  keys?: readonly (string | null | undefined)[] | undefined;
+}): VNode {
   return (
-    <a href={href(['streams', stream], { from: 'first', filter: keyFilter(value) })}>{text}</a>
+    <>
+      {noticeParts(text, keys).map((part, at) =>
+        at % 2 === 1 ? <KeyLink key={at} value={JSON.parse(part)} text={part} /> : part,
+      )}
+    </>
   );
 }

@@ -1,6 +1,6 @@
 /** The building blocks of every view. */
 
-import type { ComponentChildren as Children, VNode } from 'preact';
+import { type ComponentChildren as Children, isValidElement, type VNode } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { withoutHttpAdvice } from '../../health/loading.ts';
 import { asFields } from '../../wire/fields.ts';
@@ -122,7 +122,7 @@ export function Fields({
         .map(([name, value]) => (
           <div key={name}>
             <dt>{name}</dt>
-            <dd>{valueText(value)}</dd>
+            <dd>{isValidElement(value) ? value : valueText(value)}</dd>
           </div>
         ))}
     </dl>

@@ -6,7 +6,9 @@ import type { Delivery, GroupTrace, Message } from '../../client/connect.ts';
 import { describeOutcome, redriveWords } from '../../health/dead-letter-text.ts';
 import { errorText } from '../../health/diagnosis.ts';
 import { bytes, count } from '../../health/units.ts';
-import { indentJson, time, withoutJsonEscapes } from './format.ts';
+import { asFields } from '../../wire/fields.ts';
+import { indentJson, time, valueText, withoutJsonEscapes } from './format.ts';
+import { KeyLink } from './key-link.tsx';
 import { Await, Fields, Scroll, Table } from './layout.tsx';
 import { href } from './location.ts';
 import { usePoll } from './polling.ts';
@@ -190,6 +192,14 @@ function deathsOf({ headers }: Pick<Message, 'headers'>) {
   });
 }
 
+/** The error of a dead letter's last death, or else its reason. Undefined for any other message. */
+export function lastErrorOf({ headers }: Pick<Message, 'headers'>): string | undefined {
+  const death: unknown = Array.isArray(headers['x-death']) ? headers['x-death'][0] : undefined;
+  if (death === undefined) return undefined;
+  const { reason, error, 'error-type': type, 'error-message': message } = asFields(death);
+  return [type, message ?? error].filter(Boolean).map(valueText).join(': ') || valueText(reason);
+}
+
 export function MessageContent({ message }: { message: Omit<Message, 'offset'> }): VNode {
   const { timestamp, key, routingKey, contentType, body, headersText, properties } = message;
   const deaths = deathsOf(message);
@@ -199,7 +209,7 @@ export function MessageContent({ message }: { message: Omit<Message, 'offset'> }
       <Fields
         values={{
           Time: time(timestamp),
-          Key: key,
+          Key: key && <KeyLink value={key} text={key} />,
           'Routing key': routingKey,
           'Content type': contentType,
           Size: bytes(body.length),

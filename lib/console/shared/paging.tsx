@@ -35,9 +35,10 @@ export async function loadPage<Item>(
 export function usePage<Item>(
   list: List<Item>,
   cursor?: (item: Item) => string,
+  every = 1,
 ): Loaded<Page<Item>> {
   const { at: _selection, ...query } = currentQuery();
-  return usePoll(() => loadPage(list, cursor), [query]);
+  return usePoll(() => loadPage(list, cursor), [query], every);
 }
 
 export function Pager({

@@ -5,7 +5,12 @@ import { events } from './session.ts';
 
 export const INTERVAL_MS = { free: 2_000, billed: 15_000 };
 
-export const Session = createContext({ intervalMs: INTERVAL_MS.billed, canMonitor: false });
+export const Session = createContext<{
+  readonly intervalMs: number;
+  readonly canMonitor: boolean;
+  /** Undefined if the service has no authentication. */
+  readonly scopes?: readonly string[];
+}>({ intervalMs: INTERVAL_MS.billed, canMonitor: false });
 
 export interface Loaded<Data> {
   readonly data?: Data | undefined;

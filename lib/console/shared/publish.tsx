@@ -6,16 +6,18 @@ import { Action, Input, type Values } from './forms.tsx';
 
 export function Publish({
   send,
+  isMain = true,
   children,
 }: {
   send: (message: OutgoingMessage, values: Values) => Promise<string>;
+  isMain?: boolean | undefined;
   children?: ComponentChildren;
 }): VNode {
   return (
     <Action
       label="Publish"
       title="Publish a message"
-      tone="primary"
+      tone={isMain ? 'primary' : undefined}
       run={(values) => send(messageOf(values), values)}
     >
       {children}

@@ -1,10 +1,10 @@
 /** The settings in effect on a resource, and where each comes from. */
 import type { VNode } from 'preact';
 import type { StreamInfo } from '../../client/connect.ts';
-import { shownEffectiveSettings } from '../../health/setting-text.ts';
-import { bytes } from '../../health/units.ts';
+import { shownEffectiveSettings, shownSettings } from '../../health/setting-text.ts';
+import { bytes, plural } from '../../health/units.ts';
 import { valueText } from './format.ts';
-import { Badge, Card, Table } from './layout.tsx';
+import { Badge, Card, Fields, Table } from './layout.tsx';
 import { href } from './location.ts';
 
 export function EffectiveSettings({
@@ -17,24 +17,84 @@ export function EffectiveSettings({
   retries?: string | undefined;
   settings: StreamInfo['effective_settings'];
 }): VNode {
+  const rows = Object.entries(shownEffectiveSettings(settings));
+  const defaults = rows.filter(([, { source }]) => source === 'default');
+  const chosen = rows.filter((row) => !defaults.includes(row));
   return (
     <Card title="Effective settings" tools={children}>
       <Retries text={retries} />
-      <Table
-        rows={Object.entries(shownEffectiveSettings(settings))}
-        id={([name]) => name}
-        empty="No settings apply."
-        columns={[
-          ['Setting', ([name]) => <code>{name}</code>],
-          [
-            'Value',
-            ([name, { value }]) =>
-              name.endsWith('bytes') && typeof value === 'number' ? bytes(value) : valueText(value),
-          ],
-          ['Source', ([, { source }]) => <Source source={source} />],
-        ]}
-      />
+      {rows.length === 0 && <p class="empty">No settings apply.</p>}
+      {chosen.length > 0 && <SettingTable rows={chosen} />}
+      <Defaults count={defaults.length}>
+        <SettingTable rows={defaults} />
+      </Defaults>
     </Card>
+  );
+}
+
+/** A description does not say which settings were declared, and the parser that has the defaults is too large for the page. */
+const GROUP_DEFAULTS: Readonly<Record<string, unknown>> = {
+  mode: 'shared',
+  ordering: 'none',
+  on_failure: 'continue',
+  fairness: 'none',
+  lease: '30s',
+  max_in_flight: 1_000,
+  max_attempts: 4,
+  backoff: { base: '5s', factor: 2, cap: '5m' },
+  match: 'all',
+  match_unfiltered: false,
+  routing_key_globs: [],
+  retain_retries: false,
+};
+
+export function GroupSettings({ settings }: { settings: object }): VNode {
+  const { defaults = [], chosen = [] } = Object.groupBy(
+    Object.entries(shownSettings(settings)),
+    ([name, value]) =>
+      JSON.stringify(value) === JSON.stringify(GROUP_DEFAULTS[name] ?? null)
+        ? 'defaults'
+        : 'chosen',
+  );
+  return (
+    <>
+      {chosen.length > 0 && <Fields values={Object.fromEntries(chosen)} />}
+      <Defaults count={defaults.length}>
+        <Fields values={Object.fromEntries(defaults)} />
+      </Defaults>
+    </>
+  );
+}
+
+function Defaults({ count, children }: { count: number; children: VNode }): VNode | null {
+  if (count === 0) return null;
+  return (
+    <details>
+      <summary>{plural(count, 'default setting')}</summary>
+      {children}
+    </details>
+  );
+}
+
+function SettingTable({
+  rows,
+}: {
+  rows: readonly [name: string, setting: { readonly value: unknown; readonly source: string }][];
+}): VNode {
+  return (
+    <Table
+      rows={rows}
+      id={([name]) => name}
+      columns={[
+        ['Setting', ([name]) => <code>{name}</code>],
+        [
+          'Value',
+          ([name, { value }]) =>
+            name.endsWith('bytes') && typeof value === 'number' ? bytes(value) : valueText(value),
+        ],
+        ['Source', ([, { source }]) => <Source source={source} />],
+      ]}
+    />
   );
 }
 

@@ -8,7 +8,7 @@ import { Form, Input } from '../shared/forms.tsx';
 import { KeyLink } from '../shared/key-link.tsx';
 import { Await, Badge, Card, Problem, Table } from '../shared/layout.tsx';
 import { currentQuery, navigate, withQuery } from '../shared/location.ts';
-import { bodyText, contains, StoredMessage } from '../shared/message.tsx';
+import { bodyText, contains, lastErrorOf, StoredMessage } from '../shared/message.tsx';
 import { type Loaded, useEvent, usePoll, useVisible } from '../shared/polling.ts';
 import { clientWith, events } from '../shared/session.ts';
 
@@ -258,6 +258,13 @@ const HEADERS_COLUMN = [
   'wide',
 ] as const;
 
+const ERROR_COLUMN = ['Error', (message: Message) => lastErrorOf(message) ?? '–', 'wide'] as const;
+
+/** A dead letter's headers begin with its history, of which a row has room only for the error. */
+function showsHeaders(message: Message): boolean {
+  return message.headersText !== '{}' && lastErrorOf(message) === undefined;
+}
+
 export function MessageTable({
   stream,
   messages,
@@ -287,7 +294,8 @@ export function MessageTable({
         ],
         ['Time', ({ timestamp }) => time(timestamp), 'nowrap'],
         ['Key', ({ key }) => <KeyLink stream={stream} value={key} />, 'nowrap'],
-        ...(messages.some(({ headersText }) => headersText !== '{}') ? [HEADERS_COLUMN] : []),
+        ...(messages.some(lastErrorOf) ? [ERROR_COLUMN] : []),
+        ...(messages.some(showsHeaders) ? [HEADERS_COLUMN] : []),
         ['Body', (message) => <code>{bodyText(message, 300)}</code>, 'preview'],
       ]}
     />
