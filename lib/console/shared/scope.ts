@@ -1,8 +1,7 @@
 /** The queue or group that a part of the page is about, the key that it is limited to, and what the user may do there. */
 import { createContext } from 'preact';
 import { useContext } from 'preact/hooks';
-import { parseScope, type ResourceGrant } from '../../core/access/permission.ts';
-import { matchesPieces } from '../../core/groups/routing-key-globs.ts';
+import { type Permits, permitsOf } from '../../health/scopes.ts';
 import { Session } from './polling.ts';
 
 /** `path` is that of the queue's or group's page. */
@@ -17,13 +16,8 @@ export function useSelection(): { readonly key?: string } {
 }
 
 /** Only decides which buttons to show. The service checks each request. */
-export function usePermits(): (grant: ResourceGrant, name: string) => boolean {
-  const { scopes } = useContext(Session);
-  return (wanted, name) =>
-    scopes?.some((text) => {
-      const { grant, target, key } = parseScope(text) ?? {};
-      return grant === wanted && target && !key && matchesPieces(target.name, name);
-    }) ?? true;
+export function usePermits(): Permits {
+  return permitsOf(useContext(Session).scopes);
 }
 
 /** Whether the user may retry in this queue, or retry, redrive and discard in this group. The page itself needs `read`. */
