@@ -9,6 +9,8 @@ import { connect } from '../../../lib/client/connect.ts';
 /** For steps that also run in suites with a shorter default. */
 const PATIENCE = { timeout: 30_000 };
 const WIDE = { width: 1280, height: 800 };
+/** A common desktop and a large phone. */
+const SCREENSHOT_WIDTHS = [1440, 420];
 
 export function launchChromium(flags: readonly string[] = []): Promise<Browser> {
   return chromium.launch({
@@ -79,7 +81,7 @@ export async function accept(page, name) {
   await press(dialog, name);
 }
 
-/** Checks the view with axe, narrow and dark, then wide and light. Saves both to the folder SCREENSHOTS, if set. */
+/** Checks the view with axe, narrow and dark, then wide and light. Saves both, and the whole page, to the folder SCREENSHOTS, if set. */
 export async function audit(page, name) {
   await page.locator('h1').waitFor();
   await expect.poll(() => page.getByText('Loading…').count(), PATIENCE).toBe(0);
@@ -101,4 +103,13 @@ export async function audit(page, name) {
     const folder = process.env.SCREENSHOTS;
     if (folder) await page.screenshot({ path: `${folder}/${name}-${colorScheme}.png` });
   }
+  if (process.env.SCREENSHOTS) await saveWholePage(page, `${process.env.SCREENSHOTS}/${name}`);
+}
+
+async function saveWholePage(page, prefix: string): Promise<void> {
+  for (const width of SCREENSHOT_WIDTHS) {
+    await page.setViewportSize({ ...WIDE, width });
+    await page.screenshot({ path: `${prefix}-${width}.png`, fullPage: true });
+  }
+  await page.setViewportSize(WIDE);
 }

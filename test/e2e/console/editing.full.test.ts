@@ -291,7 +291,7 @@ test('K9: a fair queue and a fair group show their busiest keys as text', async 
     await page.goto(`${url}/#/${path}`);
     await textOf(page.locator('h1')).toContain(path.split('/').at(-1));
     await textOf(region(page, 'Busiest keys')).toMatch(
-      /gets 1 in 1h.*Goes on.*<b>big<\/b>\s*10\s*2\s*\d/s,
+      /gets 1 message in 1h\. After a quiet time, its first 2 go without a wait.*Held back until.*<b>big<\/b>\s*10\s*2\s*\d/s,
     );
   }
   await audit(page, 'busiest-keys');

@@ -2,7 +2,7 @@
 import { pushFailingKey } from '../../support/push/failing-tenants.ts';
 import { audit, follow, press, region, test, textOf } from './browser.ts';
 
-test('PU33: a queue names its probed key as text, and offers to end its wait', async ({
+test('PU33 MO5: a queue names its probed key as text, and offers to end its wait', async ({
   page,
   url,
   varve,
@@ -19,4 +19,10 @@ test('PU33: a queue names its probed key as text, and offers to end its wait', a
   await press(card, 'Retry now');
   await press(page.getByRole('dialog'), 'Retry now');
   await textOf(page.locator('body')).toContain('Retrying.');
+
+  await follow(card, '"<b>acme</b>"');
+  await textOf(page.locator('main')).toMatch(
+    /Key in the queue hooks\s+<b>acme<\/b>.*no such shop/s,
+  );
+  await audit(page, 'failing-key-view');
 });

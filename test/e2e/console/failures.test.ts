@@ -107,3 +107,19 @@ test('the overview draws a chart only once its figure has changed', async ({
   expect(await page.locator('figure.lag .plot').count()).toBe(0);
   await audit(page, 'changing-overview');
 });
+
+test('MO10: a figure of the overview stays on one line', async ({ page, url, varve }) => {
+  await varve.queue('jobs').declare();
+  await page.setViewportSize({ width: 1440, height: 800 });
+  await page.goto(url);
+  const figure = page.locator('figure.acks strong');
+
+  const lines = await figure.evaluate((element) => {
+    const text = element.appendChild(new Text('1,230.7'));
+    const range = new Range();
+    range.selectNode(text);
+    return range.getClientRects().length;
+  });
+
+  expect(lines).toBe(1);
+});

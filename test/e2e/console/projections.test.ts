@@ -33,7 +33,8 @@ test('S25: a rebuild shows its progress, and the message that holds it', async (
   await textOf(region(page, 'Messages')).toContain('<ada>');
   await audit(page, 'held');
 
-  await follow(page, '<ada>');
+  await follow(progress, '" <ada>"');
+  await follow(page, 'History in the stream');
   await textOf(region(page, 'Messages from first')).toMatch(
     /<ada>\s+type=Deposited\s+\{"cents":0\}/,
   );
