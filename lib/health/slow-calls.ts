@@ -14,6 +14,7 @@ export function slowCallsFinding(keys: PushStatus['slow_keys'] = []) {
     tone: 'warn',
     text: 'slow calls hold up other keys',
     advice: `has slow calls that hold up other keys: ${cause}; ${REMEDY}`,
+    keys: keys.map(({ key }) => key),
     isNotice: true,
   } as const;
 }
