@@ -5,6 +5,7 @@
  * 2. Any success ends that streak too, or a key's bad messages would keep its good ones waiting until they expire.
  * 3. A key's count of errors ends only with a success of its own. Once it has ten, the key is *set apart*: it shares no
  *    call, its new messages go first, and its errors no longer count against the target.
+ * 4. The keys that are set apart share one streak. If the target is down after all, they get no more calls than one key.
  */
 
 import type { DeliveryHistory } from '../groups/delivery-row.ts';
@@ -74,7 +75,7 @@ export function keyStreaksAfterError(
       : { ...key, streak: key.streak ?? streakFrom(call.nowMs) },
   );
   const others = (status.keyStreaks ?? []).filter((key) => !hasKey(call, key));
-  return withLatestErrors([...others, ...failed].slice(-KEY_STREAKS_MAX));
+  return withLatestErrors(withSharedStreak([...others, ...failed].slice(-KEY_STREAKS_MAX)));
 }
 
 /** Returns the same object if no key is affected. */
@@ -116,13 +117,21 @@ function keysOf({ keyStreaks = [] }: PushStatus, { sent, nowMs }: KeyedCall): re
 
 function withOwnError(key: KeyStreak, failure: FailedCall, call: KeyedCall): KeyStreak {
   const errors = key.errors + 1;
+  const streak = streakAfterFailure(key, failure, call);
   return {
     ...key,
-    streak: streakAfterFailure(key, failure, call),
+    streak,
     errors,
     sinceMs: key.errors === 0 ? call.nowMs : key.sinceMs,
-    lastError: errors >= IN_A_ROW.failures ? call.lastError : undefined,
+    lastError: errors >= IN_A_ROW.failures || streak.probes ? call.lastError : undefined,
   };
+}
+
+/** Gives the keys that are set apart the longest of their streaks. Among equals, that of the key that failed last. */
+function withSharedStreak(keys: readonly KeyStreak[]): readonly KeyStreak[] {
+  const streaks = keys.filter(isSetApart).flatMap(({ streak }) => streak ?? []);
+  const longest = streaks.toSorted((a, b) => a.failures - b.failures).at(-1);
+  return keys.map((key) => (isSetApart(key) ? { ...key, streak: longest } : key));
 }
 
 function afterOwnSuccess(key: KeyStreak, call: KeyedCall): KeyStreak {

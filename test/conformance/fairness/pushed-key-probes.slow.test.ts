@@ -104,6 +104,28 @@ describe.each(SOURCES)('$store', (source) => {
     expect(await push.status()).toHaveProperty('failing_since');
   });
 
+  test.for([5, 20])(
+    'PU30: a target that is down again after one success gets only probes, with %i keys',
+    async (keys) => {
+      const push = await failingTenants(source);
+      for (const key of distinct(keys)) await push.send(key, 'bad', 2_000 / keys);
+      await push.start();
+      await push.pass(3_000, 250);
+      push.receiver.fails = () => false;
+      while (push.handled('bad').length === 0) await push.pass(10, 10);
+      push.receiver.fails = () => true;
+      push.calls.length = 0;
+      await push.pass(30_000, 250);
+      const early = push.calls.splice(0);
+      await push.pass(60_000, 500);
+
+      // As above, and the key that succeeded has its ten errors again.
+      expect(early.length).toBeLessThanOrEqual(20 + 2 * 10 + 15 + 10);
+      expect(push.calls.length).toBeLessThanOrEqual(16 + 4 + 2);
+      expect(push.calls.filter(({ offsets }) => offsets.length > 1)).toEqual([]);
+    },
+  );
+
   test.for([
     { layout: 13, isRetried: true },
     { layout: 14, isRetried: false },

@@ -163,8 +163,8 @@ test('PU33: only the five keys that failed last keep an error, each its own', ()
   expect(
     reportedKeysOf(status).map(({ hash, lastError }) => [hash, lastError.error.requestId]),
   ).toEqual(range(5, 96).map((hash) => [hash, `r-${hash}`]));
-  // 32 entries in each of two lists, and six errors.
-  expect(encodePushStatus(status).length).toBeLessThan(64 * 128 + 6 * 512);
+  // 32 entries in each of two lists, 32 streaks with probes of about 170 bytes, and six errors.
+  expect(encodePushStatus(status).length).toBeLessThan(64 * 128 + 32 * 192 + 6 * 512);
 });
 
 test('PU33: no key is named before twenty errors, or while the target is probed', () => {
