@@ -104,6 +104,19 @@ describe.each(SOURCES)('$store', (source) => {
     expect(await push.status()).toHaveProperty('failing_since');
   });
 
+  test('K5: a key that has not failed gets the next probe of the target', async () => {
+    const push = await failingTenants(source, { settings: HOURLY });
+    for (const key of distinct(20)) await push.send(key, 'bad', 50);
+    await push.start();
+    await push.pass(15_000, 250);
+
+    await push.send('a', 'good');
+    // The longest wait for a probe with a new message.
+    await push.pass(5_250, 250);
+
+    expect(push.handled('good')).toHaveLength(1);
+  });
+
   test.for([5, 20])(
     'PU30: a target that is down again after one success gets only probes, with %i keys',
     async (keys) => {
