@@ -7,7 +7,8 @@ import type { HeldClaim } from './claim.ts';
 import { invalid } from './client-error.ts';
 import { type GroupPlace, ignored } from './group-request.ts';
 import { handlerContext } from './internal/handler-context.ts';
-import { Nack, type Rejection, rejectionOf } from './nack.ts';
+import { NackBatcher } from './internal/nack-batcher.ts';
+import { Nack, rejectionOf } from './nack.ts';
 import { warnOnConsole } from './options.ts';
 import { isSequential, type Order, orderKeyOf } from './order.ts';
 import type { DeliveredMessage } from './received.ts';
@@ -101,7 +102,7 @@ class ClaimWork {
     this.#claim = claim;
     this.#handler = handler;
     this.#options = options;
-    this.#failures = new NackBatcher(claim);
+    this.#failures = new NackBatcher((messages, rejection) => claim.fail(messages, rejection));
   }
 
   async run(): Promise<void> {
@@ -186,51 +187,6 @@ class ClaimWork {
       throw fatal;
     }
   }
-}
-
-interface Failure {
-  readonly message: DeliveredMessage;
-  readonly rejection: Rejection;
-}
-
-/** Batches nacks: identical failures that occur during a request share the next one. */
-class NackBatcher {
-  readonly #claim: Batch;
-  #waiting: Failure[] = [];
-  #flushing: Promise<void> | undefined;
-
-  constructor(claim: Batch) {
-    this.#claim = claim;
-  }
-
-  add(message: DeliveredMessage, rejection: Rejection): void {
-    this.#waiting.push({ message, rejection });
-    this.#flushing ??= this.#flush();
-    // The error surfaces when the batcher is awaited.
-    this.#flushing.catch(ignored);
-  }
-
-  async flushed(): Promise<void> {
-    await this.#flushing;
-  }
-
-  async #flush(): Promise<void> {
-    for (let [first] = this.#waiting; first !== undefined; [first] = this.#waiting) {
-      const { rejection } = first;
-      const isAlike = (one: Failure) => sameText(one.rejection, rejection);
-      const alike = this.#waiting.filter(isAlike);
-      this.#waiting = this.#waiting.filter((one) => !isAlike(one));
-      await this.#claim.fail(
-        alike.map(({ message }) => message),
-        rejection,
-      );
-    }
-    this.#flushing = undefined;
-  }
-}
-
-function sameText(one: Rejection, other: Rejection): boolean {
-  return JSON.stringify(one) === JSON.stringify(other);
 }
 
 /** Acknowledges finished messages while the rest of their claim runs, one request at a time. */
