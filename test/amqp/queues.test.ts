@@ -326,6 +326,52 @@ test('Q12: a requeued message waits for the backoff of its queue', async ({ api,
   expect(String(second.content) + (await consumer.text(1))).toBe('ba');
 });
 
+/** amqplib has no methods for transactions, so these are the ids of the request and its response. */
+const TX = { select: 0x5a_000a, selectOk: 0x5a_000b, commit: 0x5a_0014, commitOk: 0x5a_0015 };
+
+/** Each message is in a claim of its own, from a queue with a backoff. */
+async function getSeparately({ api, ch }, texts: string) {
+  await api.call('PUT /v1/queues/slow', { body: { backoff: { base: '1h', cap: '1h' } } });
+  for (const text of texts) ch.sendToQueue('slow', Buffer.from(text));
+  const messages = [];
+  while (messages.length < texts.length) messages.push(await ch.get('slow'));
+  return messages;
+}
+
+for (const [name, requeue] of Object.entries({
+  'a nack of each': (ch, messages) => messages.map((message) => ch.nack(message)),
+  'a reject of each': (ch, messages) => messages.map((message) => ch.reject(message)),
+  'a nack with multiple': (ch, messages) => ch.nack(messages.at(-1), true),
+  recover: (ch) => ch.recover(),
+}))
+  test(`Q12: the messages of several claims wait for the backoff after ${name}`, async ({
+    api,
+    ch: { client },
+  }) => {
+    const ch = await client.createChannel();
+    const messages = await getSeparately({ api, ch }, 'abcd');
+    // A commit applies the settlements together, however their frames arrive.
+    await ch.rpc(TX.select, {}, TX.selectOk);
+    await requeue(ch, messages);
+    await ch.rpc(TX.commit, {}, TX.commitOk);
+
+    expect(await drain(ch, 'slow')).toBe('');
+    await api.call('POST /v1/queues/slow/retry', { body: {} });
+    expect(await drain(ch, 'slow')).toBe('abcd');
+  });
+
+for (const texts of ['a', 'abcd'])
+  test(`Q12: closing a channel with the claims of '${texts}' counts a delivery, and causes no wait`, async ({
+    api,
+    ch,
+  }) => {
+    await getSeparately({ api, ch }, texts);
+    await ch.close();
+
+    const received = await api.call('POST /v1/queues/slow/receive', { body: { max: 10 } });
+    expect(received.json().messages).toMatchObject([...texts].map(() => ({ attempt: 2 })));
+  });
+
 test('AM12: get counts the messages that remain, including those just published or requeued', async ({
   ch,
 }) => {

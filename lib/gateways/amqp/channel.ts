@@ -253,7 +253,7 @@ export class Channel {
         return this.deliveries.setPrefetch(method);
       case 'basic.recover':
       case 'basic.recover-async':
-        return this.deliveries.requeueAll();
+        return this.deliveries.requeueAll('requeue');
       case 'channel.flow':
         return this.deliveries.setFlow(method);
       case 'confirm.select':

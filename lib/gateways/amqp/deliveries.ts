@@ -197,8 +197,8 @@ export class Deliveries {
     this.#uncommitted.clear();
   }
 
-  async requeueAll(): Promise<void> {
-    for (const entry of this.#unacked.values()) this.#apply(entry, 'requeue');
+  async requeueAll(outcome: 'requeue' | 'abandoned'): Promise<void> {
+    for (const entry of this.#unacked.values()) this.#apply(entry, outcome);
     this.#unacked.clear();
     await this.flush();
   }
@@ -224,7 +224,7 @@ export class Deliveries {
 
   async close(): Promise<void> {
     this.rollBack();
-    await this.requeueAll();
+    await this.requeueAll('abandoned');
     await Promise.all(
       [...this.#consumers.keys()].map((consumerTag) => this.cancel({ consumerTag })),
     );

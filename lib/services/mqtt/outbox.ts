@@ -70,7 +70,7 @@ interface Entry<Sent extends Message = Message> {
 
 /** A message that the queue of a shared subscription has leased. */
 export interface SharedEntry extends Entry<LoggedMessage> {
-  settle(outcome: 'ack' | 'requeue' | 'unsent'): void;
+  settle(outcome: 'ack' | 'abandoned' | 'unsent'): void;
 }
 
 function isSharedEntry(entry: Entry): entry is SharedEntry {
@@ -182,7 +182,7 @@ export class Outbox {
     this.#feeding?.abort();
     this.#feeding = undefined;
     for (const entry of this.#inFlight.values().filter(isSharedEntry))
-      this.#settle(entry, 'requeue');
+      this.#settle(entry, 'abandoned');
     this.withdraw(() => true);
     this.#sharedInFlight = 0;
     this.#inFlight.clear();

@@ -3,7 +3,13 @@ import type { StoredChunk } from '../../ports/log-store.ts';
 import { decodeRecord, type WireRecord } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 
-export type Outcome = 'ack' | 'requeue' | 'reject';
+/** A consumer asks for a `requeue`, which waits for the queue's backoff. One that has gone leaves its messages `abandoned`. */
+export type Outcome = 'ack' | 'requeue' | 'abandoned' | 'reject';
+
+/** Whether the message is to be delivered again. */
+export function isReturn(outcome: string): outcome is 'requeue' | 'abandoned' {
+  return outcome === 'requeue' || outcome === 'abandoned';
+}
 
 /** Makes outcomes durable. Many receipts share one write. */
 export interface Write {

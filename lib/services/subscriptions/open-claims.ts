@@ -1,7 +1,7 @@
 /** The claims that this server holds in one queue. Batches their settlements, merges them and extends their leases (SPEC AM13). */
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
-import { queueReference } from '../groups/load-group.ts';
+import { queueReference, readGroup } from '../groups/load-group.ts';
 import { extendClaims } from '../groups/settle-claim.ts';
 import {
   mergeClaims,
@@ -11,7 +11,7 @@ import {
 } from '../queues/consume-queue.ts';
 import { findQueue, type QueueEntry } from '../queues/queue-catalog.ts';
 import { LogError } from '../shared/log-error.ts';
-import { coalesce, type Receipt, type Write } from './consumer.ts';
+import { coalesce, isReturn, type Receipt, type Write } from './consumer.ts';
 
 export const LEASE_MS = 30_000;
 /** Most claims are settled before they are this old, and never need an extension. */
@@ -27,6 +27,8 @@ const MERGE_AFTER = 32;
 const REJECTIONS = {
   ack: undefined,
   requeue: QUEUE_REJECTIONS.requeue,
+  /** Like leaving, it counts a delivery and causes no wait (SPEC Q12). */
+  abandoned: { ...QUEUE_REJECTIONS.requeue, delayMs: 0 },
   reject: QUEUE_REJECTIONS.deadLetter,
   unsent: QUEUE_REJECTIONS.unsent,
   /** These two leave a message to a consumer that can take its size, without counting a delivery. */
@@ -69,7 +71,15 @@ export class OpenClaims {
   readonly #events: ClaimEvents;
   readonly #claims = new Set<OpenClaim>();
   #pending = new Map<keyof typeof REJECTIONS, ClaimReceipt[]>();
-  #unwritten = { ack: 0, requeue: 0, reject: 0, unsent: 0, retrySoon: 0, retryLater: 0 };
+  #unwritten = {
+    ack: 0,
+    requeue: 0,
+    abandoned: 0,
+    reject: 0,
+    unsent: 0,
+    retrySoon: 0,
+    retryLater: 0,
+  };
   /** The lowest number of claims since the last merge. */
   #sizeMin = 0;
   #merging: Promise<void> | undefined;
@@ -94,8 +104,8 @@ export class OpenClaims {
 
   /** A receive now would overtake requeued messages, or outrun the store. */
   get needsFlush(): boolean {
-    const { ack, requeue, reject, unsent } = this.#unwritten;
-    return requeue + unsent > 0 || ack + reject >= UNWRITTEN_MAX;
+    const { ack, requeue, abandoned, reject, unsent } = this.#unwritten;
+    return requeue + abandoned + unsent > 0 || ack + reject >= UNWRITTEN_MAX;
   }
 
   get #needsMerge(): boolean {
@@ -188,7 +198,7 @@ export class OpenClaims {
     this.#pending = new Map();
     for (const [outcome, all] of pending) {
       const settlements = Map.groupBy(all, ({ claim }) => claim);
-      if (outcome === 'requeue') await this.#requeueWholeClaims(settlements);
+      if (isReturn(outcome)) await this.#requeueWholeClaims(settlements, outcome);
       // Acks of different claims do not conflict, but rejections do.
       const workers = outcome === 'ack' ? Math.min(settlements.size, CONCURRENT_ACKS_MAX) : 1;
       const remaining = settlements.entries();
@@ -236,13 +246,20 @@ export class OpenClaims {
     this.#claims.delete(from);
   }
 
-  /** A closing channel may hold thousands of claims, which would otherwise take a write each. */
-  async #requeueWholeClaims(settlements: Settlements): Promise<void> {
+  /**
+   * A channel may return thousands of claims, which would otherwise take a write each. The shared write makes their
+   * messages ready at once, so it leaves out those that must wait for a backoff.
+   */
+  async #requeueWholeClaims(
+    settlements: Settlements,
+    outcome: 'requeue' | 'abandoned',
+  ): Promise<void> {
     const whole = [...settlements.keys()].filter(
       (claim) => settlements.get(claim)?.length === claim.receipts.size,
     );
     if (whole.length < 2) return;
     try {
+      if (outcome === 'requeue' && (await this.#hasBackOff())) return;
       await requeueInQueue(
         this.#components,
         this.#queue.name,
@@ -252,6 +269,11 @@ export class OpenClaims {
     } catch (error) {
       await this.#lose(whole, error);
     }
+  }
+
+  async #hasBackOff(): Promise<boolean> {
+    const { entry } = await readGroup(this.#components, queueReference(this.#queue.name));
+    return entry.settings.backOff.baseMs > 0;
   }
 
   async #writeOne(

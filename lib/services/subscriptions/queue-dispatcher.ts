@@ -30,6 +30,7 @@ import {
   type Consumer,
   coalesce,
   type Delivery,
+  isReturn,
   recordsOf,
   type Subscription,
 } from './consumer.ts';
@@ -134,7 +135,7 @@ class QueueDispatcher<Message> {
     this.#member = dependencies.presence.run as MemberName;
     this.#claims = new OpenClaims(dependencies.components, queue, {
       settling: (outcome) => {
-        if (outcome === 'requeue') this.#poll?.abort();
+        if (isReturn(outcome)) this.#poll?.abort();
         this.#wake();
       },
       isAckUrgent: () => this.#dependsOnCredit,
