@@ -72,6 +72,19 @@ describe('after a lost response', () => {
     expect(await changeBy(losing(store, true), key, ordered)).toMatchObject({ isInferred: true });
   });
 
+  test('K16: a refill does not count as applied because a rival left the same state', async () => {
+    const { store, steps, key } = await openGroup();
+    const refillOf = (row) => ({
+      structure: structureOf({ epoch: 1, version: 0 }, { retryKeys: [] }),
+      rows: [{ after: row }],
+    });
+    await steps.change(key, refillOf(rowOf([0, 1])));
+
+    await expect(
+      changeBy(losing(store, false), key, refillOf(rowOf([1, 2]))),
+    ).rejects.toMatchObject(POSSIBLE);
+  });
+
   test('S4: an absent claim has an unknown outcome, because it may still arrive', async () => {
     const { store, key } = await openGroup();
     const lost = changeBy(losing(store, false), key, claiming);

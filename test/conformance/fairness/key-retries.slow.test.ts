@@ -1,11 +1,13 @@
 /** Retries that are parked under their key. */
 
-import { describe, expect, test } from 'vitest';
-import { setAsideKeysMax } from '../../../lib/core/fairness/plan-key-retries.ts';
+import { describe, expect, test, vi } from 'vitest';
+import { linesToRefill, rowsPerWrite } from '../../../lib/core/fairness/line-rows.ts';
+import { RETRY_PAGE, setAsideKeysMax } from '../../../lib/core/fairness/plan-key-retries.ts';
 import { NOTES_MAX, RETRY_KEYS_MAX } from '../../../lib/core/fairness/retry-keys.ts';
-import { retriesMaxOf } from '../../../lib/core/fairness/standings.ts';
+import { retriesMaxOf, standingsOf } from '../../../lib/core/fairness/standings.ts';
+import { fitsOneWrite } from '../../../lib/core/groups/group-change.ts';
 import { PARKED_PAGE } from '../../../lib/core/groups/parked-page.ts';
-import { queueReference, readGroup } from '../../../lib/services/groups/load-group.ts';
+import { queueReference, readGroup, readView } from '../../../lib/services/groups/load-group.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { cycle, distinct, FAIR, keysIn, withTenants } from '../../support/groups/tenant-steps.ts';
@@ -307,4 +309,30 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     expect(await trimmed.attempts()).toEqual(cycle([2], 10));
     expect(await trimmed.describe()).toMatchObject({ dropped: 60 });
   });
+});
+
+test('K16: refills of lines and of retries take two writes if they exceed one', async () => {
+  // With one key fewer than a page, each key unparks two rows.
+  const failing = cycle(distinct(RETRY_PAGE - 1), 2 * (RETRY_PAGE - 1));
+  const { api, publish, finish, attempts } = await withFailed(
+    { store: 'aws', kind: 'group' },
+    failing,
+  );
+  const { groups } = api.components;
+  const lines = rowsPerWrite(groups);
+  const fresh = cycle('abcdefghijklmnopqrstuvwxyz'.slice(0, lines), 200 * lines);
+  await publish(fresh);
+  async function emptyLines() {
+    const { view } = await readView(api.components, { stream: 'jobs', group: 'g' });
+    return linesToRefill(standingsOf(view), lines).length;
+  }
+  do expect((await finish(lines)).messages).toHaveLength(lines);
+  while ((await emptyLines()) < lines);
+  await elapse(api, 60_000);
+  const writes = vi.spyOn(groups, 'change');
+
+  const retried = (await attempts()).filter((attempt) => attempt === 2);
+
+  expect(writes.mock.calls.filter(([, change]) => !fitsOneWrite(change))).toHaveLength(0);
+  expect(retried).toHaveLength(failing.length);
 });

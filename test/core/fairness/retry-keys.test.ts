@@ -1,8 +1,12 @@
 import { expect, test } from 'vitest';
 import { NOTES_MAX, retryKeysOf } from '../../../lib/core/fairness/retry-keys.ts';
-import { changedState, nextVersionOf } from '../../../lib/core/groups/group-change.ts';
+import {
+  changedState,
+  fitsOneWrite,
+  nextVersionOf,
+} from '../../../lib/core/groups/group-change.ts';
 import { newGroupState } from '../../../lib/core/groups/group-state.ts';
-import { NOW_MS, rowOf } from '../groups/views.ts';
+import { claimOf, NOW_MS, rowOf } from '../groups/views.ts';
 
 const underKey = (offset: number, hash: number) =>
   rowOf([offset], { isParked: true, owner: { hash, sizeClass: 1 } });
@@ -39,4 +43,13 @@ test('K19: counts stay exact in whatever order the notes are folded', () => {
   expect(retryKeysOf(folded(folded(reversed))).find(({ hash }) => hash === 7)).toMatchObject({
     count: 1,
   });
+});
+
+test('K19: the notes that a write leaves or folds count towards the paths of its update', () => {
+  const claims = Array.from({ length: 100 }, (_, at) => ({ before: claimOf([at]) }));
+  const noted = changed(EMPTY, { after: underKey(0, 7) });
+
+  expect(fitsOneWrite({ claims, structure: nextVersionOf(EMPTY) })).toBe(true);
+  expect(fitsOneWrite({ claims, structure: nextVersionOf(noted) })).toBe(false);
+  expect(fitsOneWrite({ claims, notes: noted.retryNotes })).toBe(false);
 });

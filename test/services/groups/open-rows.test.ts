@@ -1,6 +1,7 @@
 /** One process's cache of open rows, with another process on the same table (PROTOCOL R15). */
 import { expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
+import { PARKED_PAGE } from '../../../lib/core/groups/parked-page.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { OpenRows } from '../../../lib/services/groups/open-rows.ts';
 import { createStream, STREAM } from '../../contract/contract-steps.ts';
@@ -88,6 +89,32 @@ test('S6: a change is not applied to cached rows that were read while it was in 
   const outcome = await openRows.change(key, { rows: [{ after: HIGH }] });
   if (outcome.kind !== 'done') throw new Error(outcome.kind);
   expect(await openRows.of({ ...stale, state: outcome.state })).toEqual([rest]);
+});
+
+test('S6: a change is not applied to a parked page that was read while it was in flight', async () => {
+  const { store, other, key } = await open();
+  const parkedAt = (offset: number) =>
+    rowOf([offset, offset + 1], { isParked: true, dueMs: 1_000 + offset });
+  // A shorter page would be read again anyway.
+  const later = Array.from({ length: PARKED_PAGE / 2 }, (_, index) => parkedAt(index + 1));
+  await other.putRows(key, later);
+  const stale = (await store.groups.load(key.streamId, key.name)) ?? expect.unreachable();
+  const openRows: OpenRows = new OpenRows({
+    ...store.groups,
+    async change(...args) {
+      const outcome = await store.groups.change(...args);
+      await openRows.parked(stale);
+      return outcome;
+    },
+  });
+  await openRows.of(stale);
+  const outcome = await openRows.change(key, { rows: [{ after: parkedAt(0) }] });
+  if (outcome.kind !== 'done') throw new Error(outcome.kind);
+
+  expect(await openRows.parked({ ...stale, state: outcome.state })).toEqual([
+    parkedAt(0),
+    ...later,
+  ]);
 });
 
 test("S6: a fair group's rows are not read while it counts none, unless it needs a recount", async () => {
