@@ -116,7 +116,11 @@ export const TENANT_MUTATIONS: readonly Mutation[] = [
     what: 'refills from the row of a nack that its view lacks',
     scenario: 'race-refills',
     seedsMax: 500,
-    patches: [{ file: PLAN, find: 'common(runs, inFlight).length === 0', replace: 'true' }],
+    // Either safeguard is enough to keep the other keys listed.
+    patches: [
+      { file: PLAN, find: 'common(runs, inFlight).length === 0', replace: 'true' },
+      { file: KEYS, find: 'count !== 0 ||', replace: '' },
+    ],
   },
   {
     name: 'refill-before-due',
