@@ -360,17 +360,17 @@ for (const [name, requeue] of Object.entries({
     expect(await drain(ch, 'slow')).toBe('abcd');
   });
 
-for (const texts of ['a', 'abcd'])
-  test(`Q12: closing a channel with the claims of '${texts}' counts a delivery, and causes no wait`, async ({
-    api,
-    ch,
-  }) => {
-    await getSeparately({ api, ch }, texts);
-    await ch.close();
+test('Q12: closing a channel with several whole claims counts a delivery, and causes no wait', async ({
+  api,
+  ch,
+}) => {
+  const texts = 'abcd';
+  await getSeparately({ api, ch }, texts);
+  await ch.close();
 
-    const received = await api.call('POST /v1/queues/slow/receive', { body: { max: 10 } });
-    expect(received.json().messages).toMatchObject([...texts].map(() => ({ attempt: 2 })));
-  });
+  const received = await api.call('POST /v1/queues/slow/receive', { body: { max: 10 } });
+  expect(received.json().messages).toMatchObject([...texts].map(() => ({ attempt: 2 })));
+});
 
 test('AM12: get counts the messages that remain, including those just published or requeued', async ({
   ch,

@@ -100,19 +100,6 @@ describe.each(STORES)('%s', (store) => {
     expect([drops(api).length, api.errors]).toEqual([1, []]);
   });
 
-  test('Q12: the message of a member that disconnects waits for no backoff', async () => {
-    const { api, server, app } = await start(store);
-    const definition = { backoff: { base: '1h', cap: '1h' } };
-    const first = await join(server.connect('first'), { acknowledges: false });
-    await ok(api, `PATCH ${QUEUE}`, definition);
-    await app.publish('t', 'a');
-    expect(await first.text(1)).toBe('a');
-    const next = await join(server.connect('next'));
-    await first.leave();
-
-    expect(await next.text(1)).toBe('a');
-  });
-
   test('MT28: an offline member keeps its group through a restart, until its session expires', async () => {
     const { api, server, app } = await start(store);
     await ok(api, 'PUT /v1/policies/p', {

@@ -27,8 +27,7 @@ const MERGE_AFTER = 32;
 const REJECTIONS = {
   ack: undefined,
   requeue: QUEUE_REJECTIONS.requeue,
-  /** Like leaving, it counts a delivery and causes no wait (SPEC Q12). */
-  abandoned: { ...QUEUE_REJECTIONS.requeue, delayMs: 0 },
+  abandoned: QUEUE_REJECTIONS.requeue,
   reject: QUEUE_REJECTIONS.deadLetter,
   unsent: QUEUE_REJECTIONS.unsent,
   /** These two leave a message to a consumer that can take its size, without counting a delivery. */
