@@ -39,15 +39,26 @@ export function checkedSelection<Options extends KeySelector>(options: Options):
   return options;
 }
 
-/** A service of 0.10.0 would ignore the selector, and remove everything. */
+/** For a purge. Any option may be a mistyped selector, which a service of 0.10.0 would ignore. */
 export function refuseSelectors(options: unknown): void {
-  const names = ['key', 'offsets', 'reason', 'errorType', 'error_type'];
-  const selector = names.find((name) => name in asFields(options));
-  if (selector === undefined) return;
+  if (options === undefined || options === null) return;
+  if (isOptionsObject(options) && fieldNamesOf(options).length === 0) return;
   throw invalid(
-    selector,
-    `purge removes every message, and takes no ${selector}; on a queue, use discard with a key or offsets`,
+    'options',
+    'purge removes every message, and takes no options; omit them, or on a queue use discard with a key or offsets',
   );
+}
+
+/** False for a string, an array, a map or a promise, whose contents are not fields. */
+function isOptionsObject(value: unknown): value is object {
+  return Object.prototype.toString.call(value) === '[object Object]';
+}
+
+/** Includes inherited fields, such as the getters of a class. */
+function fieldNamesOf(options: object | null): readonly string[] {
+  if (options === null) return [];
+  const own = Object.getOwnPropertyNames(options).filter((name) => !(name in Object.prototype));
+  return [...own, ...fieldNamesOf(Object.getPrototypeOf(options))];
 }
 
 /** For a failed request. An older service refuses the fields that it does not know. */

@@ -10,7 +10,6 @@ import {
 import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import type { Selection } from '../../services/groups/message-search.ts';
 import { invalid } from '../../services/shared/log-error.ts';
-import { isFields } from '../../wire/fields.ts';
 import { readBody } from '../body/read-body.ts';
 import { textValue } from '../schemas/log-values.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
@@ -23,8 +22,6 @@ export interface SelectorFields {
   readonly key?: string | undefined;
   readonly cursor?: string | undefined;
 }
-
-const SELECTORS: readonly (keyof SelectorFields)[] = ['key', 'offsets', 'reason', 'error_type'];
 
 export const KEYED_RUN =
   'With a `key`, a request works for about a second; repeat it with the `cursor` of its response until there is none.';
@@ -84,27 +81,19 @@ export function serializeCursor(cursor: RetryCursor | undefined): { readonly cur
   return cursor ? { cursor: formatRetryCursor(cursor) } : {};
 }
 
-/** A purge ignores its body, unless the caller meant to remove only some messages. */
+/** What tools send for a request without arguments. */
+const BLANK_BODY = /^(?:\{\s*\}|null)?$/;
+
+/** For a purge. Any other body may be a mistyped selector, whatever its syntax or content type. */
 export const NO_SELECTORS: BodyDefinition<void> = {
   async read(request) {
     const body = await readBody(request, SETTLEMENT_BODY_BYTES_MAX);
-    const names = fieldNamesIn(Buffer.from(body.bytes).toString());
+    const text = Buffer.from(body.bytes).toString();
     body.release();
-    const selector = SELECTORS.find((name) => names.includes(name));
-    if (selector === undefined) return;
+    if (BLANK_BODY.test(text.trim())) return;
     throw invalid(
-      selector,
-      `purge removes every message, and takes no ${selector}; on a queue, use discard with a key or offsets`,
+      'the body',
+      'purge removes every message, and takes no body; omit the body, or use discard with a key or offsets',
     );
   },
 };
-
-/** `curl -d key=acme` sends a form. */
-function fieldNamesIn(text: string): readonly string[] {
-  try {
-    const value: unknown = JSON.parse(text);
-    return isFields(value) ? Object.keys(value) : [];
-  } catch {
-    return [...new URLSearchParams(text).keys()];
-  }
-}

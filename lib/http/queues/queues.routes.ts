@@ -464,7 +464,7 @@ export const queueRoutes: readonly Route[] = [
     tag,
     summary: 'Purge a queue',
     description:
-      'Discards the waiting messages without dead-lettering them. Unacknowledged and delayed messages stay, as do idempotency keys. `configure` allows it too. A body with a selector, such as `key`, is refused.',
+      'Discards the waiting messages without dead-lettering them. Unacknowledged and delayed messages stay, as do idempotency keys. `configure` allows it too. Takes no body, and refuses any but `{}` or `null`.',
     body: NO_SELECTORS,
     response: json('The number of messages discarded.', purgeResult),
     errors,

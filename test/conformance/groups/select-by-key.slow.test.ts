@@ -407,6 +407,23 @@ test.for([
   },
 );
 
+const NEAR_MISSES = [
+  '{key:"a"}',
+  "{'key':'a'}",
+  '{"key":"a",}',
+  '{"Key":"a"}',
+  '{"keys":["a"]}',
+  '{"dry_run":true}',
+  '"a"',
+  '[]',
+];
+
+class InheritedKey {
+  get key() {
+    return OURS;
+  }
+}
+
 test('Q23: a purge refuses a selector, and a discard needs one', async () => {
   const { api, path, client, subject, describe } = await withMessages({ kind: 'queue' }, [
     OURS,
@@ -417,7 +434,9 @@ test('Q23: a purge refuses a selector, and a discard needs one', async () => {
     ['purge', { key: null }],
     ['purge', { offsets: [0] }],
     ['purge', `key=${OURS}`],
+    ...NEAR_MISSES.map((body) => ['purge', body]),
     [`purge?key=${OURS}`, {}],
+    [`purge?key=${OURS}`, undefined],
     ['discard', {}],
     ['discard', { offsets: null }],
     ['discard', { key: OURS, dry_run: null }],
@@ -425,7 +444,18 @@ test('Q23: a purge refuses a selector, and a discard needs one', async () => {
   for (const [action, body] of requests)
     expect((await api.call(`POST ${path}/${action}`, { body })).status, action).toBe(400);
   for (const purged of [subject, client.stream('other')])
-    await expect(purged.purge({ key: undefined })).rejects.toThrow('takes no key');
+    for (const options of [
+      { key: undefined },
+      { keys: ['a'] },
+      { Key: 'a' },
+      'a',
+      '',
+      [],
+      new InheritedKey(),
+    ])
+      await expect(purged.purge(options)).rejects.toThrow('takes no options');
   expect(await describe()).toMatchObject({ depth: 2 });
-  expect(await ok(api, `POST ${path}/purge`, { note: 'ignored' })).toEqual({ purged: 2 });
+  expect(await subject.purge({})).toEqual({ purged: 2 });
+  for (const body of [undefined, '', '{}', '{ }\n', 'null'])
+    expect((await api.call(`POST ${path}/purge`, { body })).status, body).toBe(200);
 });
