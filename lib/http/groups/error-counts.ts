@@ -12,7 +12,8 @@ import { invalid } from '../../services/shared/log-error.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import type { errorCounts } from './claim.schemas.ts';
 import { serializeErrorCounts } from './group-json.ts';
-import { cursorField, groupRunOf, keyField, serializeCursor } from './selection.schemas.ts';
+import { cursorField } from './run-cursor.ts';
+import { groupRunOf, keyField, serializeGroupCursor } from './selection.schemas.ts';
 
 export const errorsQuery = lazy(() =>
   z.strictObject({
@@ -48,5 +49,5 @@ export async function countGroupErrors(
   if (request.key === undefined)
     return serializeErrorCounts(await countErrors(components, groups, request), reader);
   const { cursor, ...counts } = await countSelected(components, groups, request);
-  return serializeErrorCounts({ ...counts, ...serializeCursor(cursor) }, reader);
+  return serializeErrorCounts({ ...counts, ...serializeGroupCursor(query, cursor) }, reader);
 }

@@ -11,7 +11,8 @@ import { timeValue } from '../schemas/log-values.ts';
 import { type BodyDefinition, jsonBody, parsedBody } from '../shared/control-body.ts';
 import { validate } from '../shared/query.ts';
 import { redriveSchema } from './claim.schemas.ts';
-import { selectionOf, serializeCursor } from './selection.schemas.ts';
+import { positionOf, type RunFields } from './run-cursor.ts';
+import { selectionOf, serializeGroupCursor } from './selection.schemas.ts';
 
 export const RETRY_DESCRIPTION =
   'Ends the backoff or nack delay of all or selected waiting messages, which keep their attempts. Also ends a push target’s wait for its next probe. With a `key`, it ends only that key’s probe wait, and also its pause. A request works for about a second; repeat it with the `cursor` of its response until there is none. Such a run makes each message due at most once, unless you resend a request that may have had an effect.';
@@ -59,7 +60,7 @@ export function retryRequestOf(body: RetryBody, caller: Principal, source: strin
     ...selectionOf(body),
     isDryRun: body.dry_run,
     namesKeys: permits(caller, 'read', source),
-    cursor: body.cursor === undefined ? undefined : parseRetryCursor(body.cursor),
+    cursor: positionOf(body, parseRetryCursor),
   };
 }
 
@@ -103,7 +104,7 @@ export const retryResult = lazy(() =>
     .meta({ id: 'Retried', description: 'The progress of a retry.' }),
 );
 
-export function serializeRetried(result: Retried): Json<typeof retryResult> {
+export function serializeRetried(result: Retried, run: RunFields): Json<typeof retryResult> {
   const { count, keys } = result.pauses;
   return {
     retried: result.count,
@@ -115,6 +116,6 @@ export function serializeRetried(result: Retried): Json<typeof retryResult> {
     ...(count > 0 && {
       still_paused: { count, keys: keys.map(({ key, readyMs }) => ({ key, ready_at: readyMs })) },
     }),
-    ...serializeCursor(result.cursor),
+    ...serializeGroupCursor(run, result.cursor),
   };
 }

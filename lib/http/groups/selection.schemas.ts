@@ -4,7 +4,6 @@ import { runsOf } from '../../core/groups/offset-runs.ts';
 import {
   formatRetryCursor,
   parseRetryCursor,
-  RETRY_CURSOR_PATTERN,
   type RetryCursor,
 } from '../../core/groups/plan-retry.ts';
 import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
@@ -14,13 +13,12 @@ import { readBody } from '../body/read-body.ts';
 import { textValue } from '../schemas/log-values.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import { neverNull } from '../shared/query.ts';
+import { positionOf, type RunFields, serializeCursor } from './run-cursor.ts';
 
-export interface SelectorFields {
+export interface SelectorFields extends RunFields {
   readonly offsets?: readonly number[] | undefined;
   readonly reason?: string | undefined;
   readonly error_type?: string | undefined;
-  readonly key?: string | undefined;
-  readonly cursor?: string | undefined;
 }
 
 export const KEYED_RUN =
@@ -31,15 +29,6 @@ export function keyField(description = 'Selects the messages with exactly this k
     .refine((text) => text !== '', 'must not be empty; name a key, or omit the field')
     .meta({ minLength: 1 });
   return neverNull(key.optional().describe(description));
-}
-
-/** A request's field. `pattern` is that of the cursors which the route returns. */
-export function cursorField(pattern = RETRY_CURSOR_PATTERN) {
-  return z
-    .string()
-    .regex(pattern, 'must be the cursor of the previous response')
-    .optional()
-    .describe('Continues a run. Repeat the other fields with it.');
 }
 
 /** A response's field. */
@@ -63,12 +52,10 @@ export function keyedRunOf<Cursor>(
   fields: SelectorFields,
   parse: (text: string) => Cursor,
 ): Selection & { readonly cursor: Cursor | undefined } {
-  if (fields.cursor !== undefined && fields.key === undefined)
+  const cursor = positionOf(fields, parse);
+  if (cursor !== undefined && fields.key === undefined)
     throw invalid('cursor', 'cursor continues a run with a key; send that key with it');
-  return {
-    ...selectionOf(fields),
-    cursor: fields.cursor === undefined ? undefined : parse(fields.cursor),
-  };
+  return { ...selectionOf(fields), cursor };
 }
 
 export function groupRunOf(
@@ -77,8 +64,11 @@ export function groupRunOf(
   return keyedRunOf(fields, parseRetryCursor);
 }
 
-export function serializeCursor(cursor: RetryCursor | undefined): { readonly cursor?: string } {
-  return cursor ? { cursor: formatRetryCursor(cursor) } : {};
+export function serializeGroupCursor(
+  run: RunFields,
+  position: RetryCursor | undefined,
+): { readonly cursor?: string } {
+  return serializeCursor(run, position, formatRetryCursor);
 }
 
 /** What tools send for a request without arguments. */

@@ -17,7 +17,8 @@ import { invalid } from '../../services/shared/log-error.ts';
 import type { errorCounts } from '../groups/claim.schemas.ts';
 import { countGroupErrors, countOptionsOf, errorsQuery } from '../groups/error-counts.ts';
 import { serializeErrorCounts } from '../groups/group-json.ts';
-import { cursorField, keyedRunOf, selectionOf } from '../groups/selection.schemas.ts';
+import { cursorField, positionOf, serializeCursor } from '../groups/run-cursor.ts';
+import { keyedRunOf, selectionOf } from '../groups/selection.schemas.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import type { discardRequest, discardResult, getRequest } from './queue.schemas.ts';
 
@@ -34,7 +35,7 @@ export async function getMessages(
   const request = { ...bounds, ...keyedRunOf(body, parseCursor), max, mode, from };
   if (request.key === undefined) return await getFromQueue(components, name, request);
   const { cursor, ...result } = await getSelected(components, name, request);
-  return { ...result, cursor: cursor && formatCursor(cursor) };
+  return { ...result, ...serializeCursor(body, cursor, formatCursor) };
 }
 
 export async function discardMessages(
@@ -43,6 +44,7 @@ export async function discardMessages(
   body: z.output<ReturnType<typeof discardRequest>>,
 ): Promise<Json<typeof discardResult>> {
   const { runs, key } = selectionOf(body);
+  const position = positionOf(body, parseCursor);
   if (runs === undefined && key === undefined)
     throw invalid(
       'offsets',
@@ -53,15 +55,15 @@ export async function discardMessages(
   const { discarded, cursor } = await discardSelected(components, name, {
     ...selectionOf(body),
     isDryRun: body.dry_run,
-    cursor: body.cursor === undefined ? undefined : parseCursor(body.cursor),
+    cursor: position,
   });
-  return { discarded, ...(cursor && { cursor: formatCursor(cursor) }) };
+  return { discarded, ...serializeCursor(body, cursor, formatCursor) };
 }
 
 /** The search for dead letters and that for retries have different cursors. */
 export const queueErrorsQuery = lazy(() =>
   errorsQuery().extend({
-    cursor: cursorField(new RegExp(`${RETRY_CURSOR_PATTERN.source}|${CURSOR_PATTERN.source}`)),
+    cursor: cursorField([RETRY_CURSOR_PATTERN, CURSOR_PATTERN]),
   }),
 );
 
@@ -77,5 +79,8 @@ export async function countQueueErrors(
   if (run.key === undefined)
     return serializeErrorCounts(await countDeadLetters(components, name, options), reader);
   const { cursor, ...counts } = await countSelectedLetters(components, name, run);
-  return serializeErrorCounts({ ...counts, cursor: cursor && formatCursor(cursor) }, reader);
+  return serializeErrorCounts(
+    { ...counts, ...serializeCursor(query, cursor, formatCursor) },
+    reader,
+  );
 }

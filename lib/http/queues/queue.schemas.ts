@@ -17,7 +17,13 @@ import type { RedriveResult } from '../../services/dead-letters/redrive-queue.ts
 import type { QueueDescription } from '../../services/queues/manage-queue.ts';
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { delivered, ONE_BODY, received, redriveSchema } from '../groups/claim.schemas.ts';
-import { cursorField, keyField, nextCursorField } from '../groups/selection.schemas.ts';
+import {
+  cursorField,
+  cursorPattern,
+  type RunFields,
+  serializeCursor,
+} from '../groups/run-cursor.ts';
+import { keyField, nextCursorField } from '../groups/selection.schemas.ts';
 import { keysFullField, topKeysField } from '../groups/top-keys.ts';
 import { pushField, serializePush } from '../push/push.schemas.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
@@ -135,7 +141,7 @@ export const getRequest = lazy(() =>
     key: keyField(
       'Returns only the messages with exactly this key, in offset order, including those that await a retry. A response can have fewer than `max`, or none, and a `cursor`.',
     ),
-    cursor: cursorField(CURSOR_PATTERN),
+    cursor: cursorField([CURSOR_PATTERN]),
   }),
 );
 
@@ -163,7 +169,7 @@ export const discardRequest = lazy(() =>
         .describe('Selects these offsets.'),
       key: keyField(),
       dry_run: neverNull(z.boolean().optional().describe('If true, only counts the messages.')),
-      cursor: cursorField(CURSOR_PATTERN),
+      cursor: cursorField([CURSOR_PATTERN]),
     })
     .meta({ anyOf: [{ required: ['offsets'] }, { required: ['key'] }] }),
 );
@@ -178,7 +184,8 @@ export const discardResult = lazy(() =>
   }),
 );
 
-const cursor = () => z.string().regex(CURSOR_PATTERN, 'must be the cursor of an earlier redrive');
+const cursor = () =>
+  z.string().regex(cursorPattern(CURSOR_PATTERN), 'must be the cursor of an earlier redrive');
 
 export const redriveRequest = lazy(() =>
   z
@@ -247,13 +254,10 @@ export const redriveResult = lazy(() =>
   }),
 );
 
-export function serializeRedrive({
-  redriven,
-  copies,
-  skipped,
-  isFull,
-  cursor: next,
-}: RedriveResult): Json<typeof redriveResult> {
+export function serializeRedrive(
+  { redriven, copies, skipped, isFull, cursor: next }: RedriveResult,
+  run: RunFields,
+): Json<typeof redriveResult> {
   const skips = Array.from(
     Map.groupBy(skipped, (reason) => reason),
     ([reason, { length }]) => ({ reason, message: SKIP_REASONS[reason], count: length }),
@@ -268,7 +272,7 @@ export function serializeRedrive({
     skipped: skipped.length,
     ...(skips.length > 0 && { skips }),
     ...(isFull && { destination_full: true }),
-    ...(next && { cursor: formatCursor(next) }),
+    ...serializeCursor(run, next, formatCursor),
   };
 }
 

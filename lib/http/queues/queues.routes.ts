@@ -56,6 +56,7 @@ import {
   retryResult,
   serializeRetried,
 } from '../groups/retry.schemas.ts';
+import { positionOf } from '../groups/run-cursor.ts';
 import { KEYED_RUN, NO_SELECTORS, selectionOf } from '../groups/selection.schemas.ts';
 import { serializeTopKeys } from '../groups/top-keys.ts';
 import { SETTING_ERRORS, STORE_ERRORS } from '../openapi/operation.ts';
@@ -401,7 +402,7 @@ export const queueRoutes: readonly Route[] = [
     async handle({ principal, components, params: { queue }, body }) {
       authorize(principal, 'write', queue);
       const retry = retryRequestOf(body, principal, queue);
-      return serializeRetried(await retryWaiting(components, [queueReference(queue)], retry));
+      return serializeRetried(await retryWaiting(components, [queueReference(queue)], retry), body);
     },
   }),
   defineRoute({
@@ -422,7 +423,7 @@ export const queueRoutes: readonly Route[] = [
     response: json('The progress of the redrive.', redriveResult),
     errors: [...errors, 'queue_full', 'setting_not_supported'],
     async handle({ principal, components, params, body, request }) {
-      const { to, cursor } = body;
+      const { to } = body;
       const { runs: selected, ...selection } = selectionOf(body);
       const result = await redriveQueue(components, params.queue, {
         ...selection,
@@ -431,10 +432,10 @@ export const queueRoutes: readonly Route[] = [
         whenFull: body.when_full,
         selected,
         to: to === undefined ? undefined : validName(parseQueueName(to), 'to'),
-        cursor: cursor === undefined ? undefined : parseCursor(cursor),
+        cursor: positionOf(body, parseCursor),
       });
       if (result.isOutOfOrder) request.warnings.addLateRedrive();
-      const response = serializeRedrive(result);
+      const response = serializeRedrive(result, body);
       if (response.destinations) request.audited['destinations'] = response.destinations;
       return response;
     },

@@ -206,6 +206,27 @@ describe.for(STORES)('on the $store store, with fair turns: $isFair', (store) =>
   /** More than one request may read. */
   const MANY = range(25_000).map((at) => (at % 100 === 7 ? OURS : `k${at % 9}`));
 
+  test.for(['retry', 'discard', 'redrive', 'get', 'errors'])(
+    'S40: the cursor of %s continues only a run with the same key',
+    async (action) => {
+      const { api, path, run, failAll } = await withMessages(queue, MANY);
+      if (action === 'retry') await failAll({ size: 1_000 });
+      const send = (fields) =>
+        run(
+          action === 'errors'
+            ? api.call(`GET ${path}/errors?${new URLSearchParams(fields)}`)
+            : api.call(`POST ${path}/${action}`, { body: fields }),
+        );
+      const { cursor } = JSON.parse((await send({ key: TWIN })).text);
+      const [keyless] = cursor.split('.');
+      for (const fields of [{ cursor }, { cursor, key: OURS }, { cursor: keyless, key: TWIN }]) {
+        const { status, text } = await send(fields);
+        expect([status, JSON.parse(text).field]).toEqual([400, 'cursor']);
+      }
+      expect((await send({ cursor, key: TWIN })).status).toBe(200);
+    },
+  );
+
   test('Q22 S35: a discard goes on from its cursor, and spares what was stored after it began', async () => {
     const { subject, run, post, publish, receive, describe, attempts } = await withMessages(
       queue,
