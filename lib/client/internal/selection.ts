@@ -1,5 +1,4 @@
 /** Checks the key of a selection, and repeats a request for as long as it returns a cursor (SPEC S34, S35). */
-import { asFields } from '../../wire/fields.ts';
 import { ClientError, invalid } from '../client-error.ts';
 import { rejectNull } from '../options.ts';
 
@@ -23,10 +22,20 @@ export interface Continued {
 /** A half of a surrogate pair, which a URL would turn into another character. */
 const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 
-/** JSON and query strings omit `undefined`, so only the client can see such a key. */
+/** Returns the options as own fields, because a request would lose an inherited selector, and select everything. */
 export function checkedSelection<Options extends KeySelector>(options: Options): Options {
-  if (!('key' in asFields(rejectNull(options)))) return options;
-  const { key }: { readonly key?: unknown } = options;
+  if (!isOptionsObject(rejectNull(options)))
+    throw invalid('options', "options must be an object, as in { key: 'acme' }");
+  const fields = fieldNamesOf(options)
+    .map((name): [string, unknown] => [name, Reflect.get(options, name)])
+    .filter(([name, value]) => typeof value !== 'function' || name === 'onProgress');
+  const selection = { ...options, ...Object.fromEntries(fields) };
+  if ('key' in options) checkKey(selection.key);
+  return selection;
+}
+
+/** JSON and query strings omit `undefined`, so only the client can see such a key. */
+function checkKey(key: unknown): void {
   if (typeof key !== 'string' || key === '') {
     const given = key === '' ? 'empty' : key === null ? 'null' : typeof key;
     throw invalid(
@@ -36,7 +45,6 @@ export function checkedSelection<Options extends KeySelector>(options: Options):
   }
   if (UNPAIRED_SURROGATE.test(key))
     throw invalid('key', 'key contains an unpaired surrogate; pass valid Unicode');
-  return options;
 }
 
 /** For a purge. Any option may be a mistyped selector, which a service of 0.10.0 would ignore. */

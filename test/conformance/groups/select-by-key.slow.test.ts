@@ -21,6 +21,12 @@ const offsetsWith = (keys, key) => range(keys.length).filter((at) => keys[at] ==
 const offsetsOf = (items) => items.map(({ offset }) => offset);
 const totalOf = ({ items }) => items.reduce((sum, { count }) => sum + count, 0);
 
+class InheritedKey {
+  get key() {
+    return OURS;
+  }
+}
+
 async function withMessages(source, keys, settings = {}) {
   const tenants = await withTenants(source, {
     ...RETRIED,
@@ -396,6 +402,28 @@ describe.for(['queue', 'group'])('a %s', (kind) => {
     expect(continued.status).toBe(400);
   });
 
+  test('S34: the client sends inherited selectors, and refuses a selection that is no object', async () => {
+    const sent = [];
+    const fetch = async (url, init) => {
+      const request = new Request(url, init);
+      sent.push(`${request.url} ${await request.text()}`);
+      return new Response('{}', { status: 400 });
+    };
+    const client = clientOf({} as never, { fetch });
+    const subject = kind === 'queue' ? client.queue('jobs') : client.stream('jobs').group('g');
+    for (const method of [...actions, ...listings]) {
+      const call = (options) =>
+        method === 'deliveries' ? all(subject[method](options)) : subject[method](options);
+      for (const options of ['', OURS, 0, [], new Map([['key', OURS]]), Promise.resolve({})])
+        await expect(call(options), method).rejects.toThrow('must be an object');
+      expect(sent).toEqual([]);
+      await expect(call(new InheritedKey())).rejects.toMatchObject({ status: 400 });
+      expect(sent.pop(), method).toContain(OURS);
+    }
+    await expect(subject.redrive(Object.create({ offsets: [17] }))).rejects.toThrow();
+    expect(sent.pop()).toContain('"offsets":[17]');
+  });
+
   test.for([undefined, null, '', '\ud800'])(
     'S34: the client refuses the key %j before it sends anything',
     async (key) => {
@@ -438,12 +466,6 @@ const NEAR_MISSES = [
   '"a"',
   '[]',
 ];
-
-class InheritedKey {
-  get key() {
-    return OURS;
-  }
-}
 
 test('Q23: a purge refuses a selector, and a discard needs one', async () => {
   const { api, path, client, subject, describe } = await withMessages({ kind: 'queue' }, [
