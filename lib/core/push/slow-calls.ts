@@ -3,17 +3,35 @@
  * A claim does not say which of its messages is slow, so the keys that it finds are candidates.
  */
 
+import { keyAllowancesOf } from '../fairness/key-rate.ts';
 import { NO_KEY } from '../fairness/lines.ts';
-import { isWaiting, type Standing, standingsOf, TOP_KEYS } from '../fairness/standings.ts';
+import {
+  isWaiting,
+  type Standing,
+  type Standings,
+  standingsOf,
+  TOP_KEYS,
+  unreadFresh,
+} from '../fairness/standings.ts';
 import { type Claim, isExpired } from '../groups/group-state.ts';
 import type { GroupView } from '../groups/group-view.ts';
-import { common, countOf, type OffsetRuns, unionOfAll } from '../groups/offset-runs.ts';
+import {
+  common,
+  countOf,
+  endOfRuns,
+  fromOffset,
+  type OffsetRuns,
+  unionOfAll,
+} from '../groups/offset-runs.ts';
 import { leaseMsOf, type PushTarget } from './target.ts';
 
 const SLOW_CALL_MS = 2_000;
 
 /** If a few keys have less than this share of the messages in flight, the handler is slow for everyone. */
 const FEW_KEYS_SHARE = 0.75;
+
+/** Bounds what a description reads. */
+const NEWEST_MESSAGES = 64;
 
 export interface SlowKey {
   readonly hash: number;
@@ -29,27 +47,61 @@ interface Calls {
   readonly areTaken: boolean;
 }
 
-/** Empty unless their calls hold up another key. The view needs no rows. */
-export function slowKeysOf(view: GroupView, target: PushTarget): readonly SlowKey[] {
-  if (view.settings.fairness !== 'key' || target.paused) return [];
-  const calls = callsOf(view, target);
-  if (calls.slow.length === 0) return [];
+interface Suspects {
+  readonly calls: Calls;
+  readonly standings: Standings;
+  /** Never empty. */
+  readonly candidates: readonly SlowKey[];
+}
 
-  const { all } = standingsOf(view);
-  const candidates = fewBusiest(all)
-    .map(({ line, leased }) => ({ hash: line.hash, runs: common(leased, calls.slowRuns) }))
-    .filter(({ runs }) => runs.length > 0);
-  const hasOtherCandidate = ({ line }: Standing): boolean =>
-    candidates.some(({ hash }) => hash !== line.hash);
+/** Empty unless their calls hold up another key. The view needs no rows. `unread` has the keys of {@link newestUnread}. */
+export function slowKeysOf(
+  view: GroupView,
+  target: PushTarget,
+  unread: readonly number[] = [],
+): readonly SlowKey[] {
+  const suspects = suspectsOf(view, target);
+  if (suspects === undefined) return [];
+
+  const { calls, standings, candidates } = suspects;
+  const hasOtherCandidate = (key: number): boolean => candidates.some(({ hash }) => hash !== key);
   const { maxInFlightPerKey = Number.POSITIVE_INFINITY } = view.settings;
   const isHeldUp = (key: Standing): boolean => {
     const isAtLimit = key.line.hash !== NO_KEY && key.inFlight >= maxInFlightPerKey;
     const isBlocked = isAtLimit
       ? countOf(common(key.leased, calls.slowRuns)) > key.inFlight / 2
       : calls.areTaken;
-    return isBlocked && isWaiting(key) && key.readyMs === undefined && !isSlowItself(key, calls);
+    const hasNew = isWaiting(key) || unread.includes(key.line.hash);
+    return isBlocked && hasNew && key.readyMs === undefined && !isSlowItself(key, calls);
   };
-  return all.some((key) => hasOtherCandidate(key) && isHeldUp(key)) ? candidates : [];
+  const isHeldUpWithoutLine = (hash: number): boolean =>
+    calls.areTaken &&
+    standings.all.every(({ line }) => line.hash !== hash) &&
+    keyAllowancesOf(view, []).of(hash).readyMs === undefined;
+  const holdsUp =
+    standings.all.some((key) => hasOtherCandidate(key.line.hash) && isHeldUp(key)) ||
+    unread.some(isHeldUpWithoutLine);
+  return holdsUp ? candidates : [];
+}
+
+/** While no call is free, nothing reads new messages into lines. Empty unless their keys could change {@link slowKeysOf}. */
+export function newestUnread(view: GroupView, target: PushTarget): OffsetRuns {
+  const suspects = suspectsOf(view, target);
+  if (!suspects?.calls.areTaken) return [];
+  const unread = unreadFresh(suspects.standings);
+  return fromOffset(unread, endOfRuns(unread) - NEWEST_MESSAGES);
+}
+
+function suspectsOf(view: GroupView, target: PushTarget): Suspects | undefined {
+  if (view.settings.fairness !== 'key' || target.paused) return undefined;
+  const calls = callsOf(view, target);
+  if (calls.slow.length === 0) return undefined;
+
+  const standings = standingsOf(view);
+  const candidates = fewBusiest(standings.all)
+    .map(({ line, leased }) => ({ hash: line.hash, runs: common(leased, calls.slowRuns) }))
+    .filter(({ runs }) => runs.length > 0);
+  return candidates.length === 0 ? undefined : { calls, standings, candidates };
 }
 
 function callsOf({ state, nowMs }: GroupView, target: PushTarget): Calls {

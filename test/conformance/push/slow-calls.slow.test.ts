@@ -33,6 +33,19 @@ async function watch(
   return statuses;
 }
 
+/** One slow key has taken every call when a message of `lateKey` arrives. */
+async function afterLateMessage({ store, path }, lateKey) {
+  const push = pushing({ store });
+  push.handler = (_call, signal) => push.after(SLOW_MS, DONE, signal);
+  await push.declare(path, { fairness: 'key' });
+  await push.publish(path, ...Array(1_000).fill({ key: 'slow', text: 'slow' }));
+  await push.request(`PUT ${path}/push`, HOOK);
+  await push.pass(3_000, 100);
+  await push.publish(path, { key: lateKey, text: 'late' });
+  await push.pass(1_000, 100);
+  return (await push.request(`GET ${path}`)).push;
+}
+
 describe.each([
   { store: 'embedded', path: QUEUE },
   { store: 'aws', path: GROUP },
@@ -53,6 +66,14 @@ describe.each([
       expect(findings).toMatchObject([{ text: 'slow calls hold up other keys' }]);
       expect(stateOf(findings)).toBe('healthy');
     }
+  });
+
+  test('PU34: a key that has every call is named once another key has a message', async () => {
+    expect((await afterLateMessage(source, 'quick')).slow_keys).toMatchObject([{ key: 'slow' }]);
+  });
+
+  test('PU35: a key that has every call is not named for its own new message', async () => {
+    expect((await afterLateMessage(source, 'slow')).slow_keys).toBeUndefined();
   });
 
   test.each([

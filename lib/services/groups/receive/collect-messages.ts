@@ -212,9 +212,18 @@ const decoder = new TextDecoder();
  */
 export function groupScan(
   { clock }: Pick<Components, 'clock'>,
-  { filter: declared, routingKeyGlobs: globs }: GroupSettings,
+  settings: GroupSettings,
   { takeTurn, signal }: Pick<Scan, 'takeTurn' | 'signal'>,
 ): Scan | undefined {
+  const selection = groupSelection(settings);
+  return selection && { ...selection, takeTurn, clock, signal };
+}
+
+/** The part of {@link groupScan} that a single read needs. */
+export function groupSelection({
+  filter: declared,
+  routingKeyGlobs: globs,
+}: GroupSettings): Pick<Scan, 'filter' | 'matches'> | undefined {
   if (declared.text === undefined && globs.length === 0) return undefined;
   const filter = parsedFilter(declared);
   const [isWanted, isBound] = [createMatcher(filter), globMatcher(globs)];
@@ -227,9 +236,6 @@ export function groupScan(
       }
       return isWanted(recordHeaders(reader));
     },
-    takeTurn,
-    clock,
-    signal,
   };
 }
 
