@@ -1,4 +1,5 @@
 /** The commands that take `--key`. */
+import { EventEmitter } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
@@ -103,6 +104,27 @@ test('Q22 Q23: queues discard needs a selector, asks, and says what stays', asyn
     'Discarded 3 waiting messages with the key "acme". Messages in flight return if they fail, delayed messages still arrive, and dead letters in other queues stay.',
   );
   expect((await varve('get --max 10 --from-offset 0')).out).toMatch(/^ +3 .* job of beta$/);
+});
+
+test('DL19: an interrupted redrive of a key says how many messages have moved', async () => {
+  const { url, close } = await startServer();
+  onTestFinished(close);
+  const client = connect({ url });
+  await client.queue('failed').declare({});
+  await client.queue('full').declare({ maxLength: 1, overflow: 'drop-head' });
+  await client.queue('failed').publish(KEYS.map((key) => ({ key, text: 'job' })));
+  const signals = new EventEmitter();
+
+  const running = runCli(`queues redrive failed --key acme --to full --wait 5s --url ${url}`, {
+    signals,
+  });
+  await expect.poll(async () => (await client.queue('full').describe()).depth).toBe(1);
+  signals.emit('SIGINT');
+
+  expect(await running).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/at least 1 redriven; run the command again.*interrupted/s),
+  });
 });
 
 test('Q24: get and trace say how to list the messages that wait for a retry', async () => {

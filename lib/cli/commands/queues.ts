@@ -163,20 +163,30 @@ function skipAdvice(reason: string): string {
   );
 }
 
-async function redrive(context: Context, name: string, options: RedriveOptions): Promise<void> {
+/** Without a key, a signal ends the process at once, and scripts may rely on its exit code. */
+async function moveLetters(
+  context: Context,
+  queue: Queue,
+  options: RedriveOptions,
+): Promise<Redriven> {
+  if (options.key !== undefined)
+    return await runChanging(context, 'redriven', ({ onProgress, signal }) =>
+      queue.redrive({ ...options, signal, onProgress: ({ redriven }) => onProgress(redriven) }),
+    );
   let moved = 0;
   const show = progressLines(context, 'redriven');
   const onProgress = ({ redriven }: Redriven) => {
     moved = redriven;
     show(moved);
   };
-  const total = await context.client
-    .queue(name)
-    .redrive({ ...options, onProgress })
-    .catch((error) => {
-      if (moved > 0) context.host.stderr.write(`${moved} redriven so far\n`);
-      throw error;
-    });
+  return await queue.redrive({ ...options, onProgress }).catch((error) => {
+    if (moved > 0) context.host.stderr.write(`${moved} redriven so far\n`);
+    throw error;
+  });
+}
+
+async function redrive(context: Context, name: string, options: RedriveOptions): Promise<void> {
+  const total = await moveLetters(context, context.client.queue(name), options);
   const { redriven, skipped, skips = [] } = total;
   const to = destinationsText(total);
   await context.print(context.options.json ? total : { redriven, skipped, ...(to && { to }) });

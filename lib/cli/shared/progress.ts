@@ -15,11 +15,11 @@ export function progressLines(context: Context, participle: string): (count: num
 }
 
 /** For a run that changes messages. If it ends early, says how far it got. */
-export async function runChanging(
+export async function runChanging<Result>(
   context: Context,
   participle: string,
-  run: (controls: SearchControls) => Promise<number>,
-): Promise<number> {
+  run: (controls: Required<SearchControls>) => Promise<Result>,
+): Promise<Result> {
   const show = progressLines(context, participle);
   let done = 0;
   const onProgress = (count: number): void => {
