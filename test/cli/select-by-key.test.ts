@@ -127,6 +127,19 @@ test('DL19: an interrupted redrive of a key says how many messages have moved', 
   });
 });
 
+test('S34: a flag is not taken for the value of --key, unless it is joined to it', async () => {
+  const { run } = await withFailed('queues');
+
+  for (const flag of ['--key', '-k'])
+    expect(await run(`queues discard q ${flag} --dry-run`)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('--key=VALUE'),
+    });
+  expect((await run('queues discard q --key=--x --dry-run')).out).toMatch(
+    /^This would discard 0 waiting messages with the key "--x"/,
+  );
+});
+
 test('Q24: get and trace say how to list the messages that wait for a retry', async () => {
   const { run, varve } = await withFailed('queues');
 

@@ -105,7 +105,15 @@ function jsonOrText(text: string): unknown {
 }
 
 export function withKey(command: Command): Command {
-  return command.option('-k, --key <key>', 'only the messages with exactly this key', oneKey);
+  const parse = (key: string, earlier: string | undefined): string => {
+    // After an unset and unquoted shell variable, the next flag would become the key, and lose its effect.
+    if (key.startsWith('--') && !command.parent?.args.includes(`--key=${key}`))
+      throw new InvalidArgumentError(
+        'Expected a key, not a flag; for a key that begins with "--", write --key=VALUE.',
+      );
+    return oneKey(key, earlier);
+  };
+  return command.option('-k, --key <key>', 'only the messages with exactly this key', parse);
 }
 
 /** An unset shell variable gives an empty key, which must not select everything. */
