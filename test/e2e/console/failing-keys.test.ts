@@ -22,7 +22,7 @@ test('PU33 MO5: a queue names its probed key as text, and offers to end its wait
 
   await follow(card, '"<b>acme</b>"');
   await textOf(page.locator('main')).toMatch(
-    /Key in the queue hooks\s+<b>acme<\/b>.*no such shop/s,
+    /Key in the queue hooks\s+<b>acme<\/b>.*The key "<b>acme<\/b>" .*no such shop/s,
   );
   await audit(page, 'failing-key-view');
 });
