@@ -180,6 +180,8 @@ const REQUESTS: readonly Request[] = (
     }),
 
     ...QUEUE_REQUESTS,
+    ['POST /v1/queues/jobs/purge', { body: TOO_LONG }],
+    ['POST /v1/queues/jobs/purge', XML],
     ...EXCHANGE_REQUESTS,
     [`POST ${MESSAGES}`, { body: { messages: [LATE] } }],
     [`POST ${MESSAGES}`, { body: { messages: HUNDRED_LATE } }],
