@@ -76,7 +76,7 @@ export function planCut(rows: readonly DeliveryRow[], target: number): readonly 
   return rowChanges(rows, rowsBelow(rows, target));
 }
 
-/** What {@link planCut} leaves. */
+/** The rows that remain after {@link planCut}. */
 export function rowsBelow(rows: readonly DeliveryRow[], target: number): readonly DeliveryRow[] {
   return rows.flatMap((row) =>
     isLineRow(row) || rowOffset(row) >= target

@@ -104,7 +104,7 @@ export function hasKey({ sent }: KeyedCall, key: { readonly hash: number }): boo
   return sent.some(({ hash }) => hash === key.hash);
 }
 
-/** What is known of each key of the call. */
+/** The stored entry of each key in the call, or a new one. */
 function keysOf({ keyStreaks = [] }: PushStatus, { sent, nowMs }: KeyedCall): readonly KeyStreak[] {
   const offsets = new Map(
     sent.flatMap(({ hash, offset }) => (hash === undefined ? [] : [[hash, offset] as const])),

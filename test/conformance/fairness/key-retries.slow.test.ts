@@ -253,6 +253,24 @@ describe.for(SOURCES)('a $kind on the $store store', (source) => {
 describe.for(['embedded', 'aws'])('on the %s store', (store) => {
   const [queue, group] = ['queue', 'group'].map((kind) => ({ store, kind }));
 
+  test('K17: more keys than lines that fail without a backoff leave a new key of a queue its turn', async () => {
+    const settings = { ...FAIR, max_attempts: 1_000, backoff: { base: 0 } };
+    const { api, publish, receive, post } = await withTenants(queue, settings);
+    const failing = distinct(140).flatMap((key) => [key, key, key]);
+    await publish(failing);
+    let key = '';
+    // Enough to deliver every failing job twice.
+    for (let turn = 0; turn < 2 * failing.length && key !== 'new'; turn++) {
+      if (turn === 200) await publish(['new']);
+      const received = await receive();
+      key = keysIn(received);
+      await post('nack', { claim: received.claim, reason: `e${turn}` });
+      await api.clock.advance(10);
+    }
+
+    expect(key).toBe('new');
+  });
+
   test('K16 Q12: `get` has them once they are due', async () => {
     const { api, post, describe } = await withFailed(queue, TWO);
     expect(await describe()).toMatchObject({ retrying: 73, depth: 73 });
