@@ -12,8 +12,15 @@ import type { Result } from './results.ts';
 export interface Trial {
   /** Runs before each round, and is not measured. */
   prepare?(): Promise<void>;
-  round(): Promise<{ readonly perSecond: number; readonly latencies?: readonly number[] }>;
+  round(): Promise<Round>;
   close?(): unknown;
+}
+
+interface Round {
+  readonly perSecond: number;
+  readonly latencies?: readonly number[];
+  /** The CPU time for each message, if the client has a process of its own. */
+  readonly clientUs?: number;
 }
 
 export interface Entry {
@@ -101,13 +108,13 @@ export function describeFailure(error: unknown, isPeer: boolean): string {
 
 async function measureRound(trial: Trial, pid: number | undefined) {
   const before = process.cpuUsage();
-  const round = Promise.withResolvers<Awaited<ReturnType<Trial['round']>>>();
+  const round = Promise.withResolvers<Round>();
   const server = await timeOf(pid ?? process.pid, () => trial.round().then(round.resolve));
   const { user, system } = process.cpuUsage(before);
-  const { perSecond, latencies = [] } = await round.promise;
+  const { perSecond, latencies = [], clientUs } = await round.promise;
   const messages = perSecond * server.seconds;
   const serverUs = pid === undefined ? undefined : server.cpuMicroseconds / messages;
-  return { perSecond, latencies, serverUs, clientUs: (user + system) / messages };
+  return { perSecond, latencies, serverUs, clientUs: clientUs ?? (user + system) / messages };
 }
 
 /** Waits for a server's background work, which would otherwise slow the next contender on that core. */
