@@ -1,5 +1,5 @@
 /** Lease extension for a member with slow handlers, lost responses or an expired lease. */
-import { expect } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import type { ConnectOptions } from '../../lib/client/connect.ts';
 import type { LocalApi } from '../support/api.ts';
 import { clientOf, fetchOf, interceptedFetch, offsets } from '../support/client/client-api.ts';
@@ -165,4 +165,52 @@ test('S2: a running member outlasts any outage, but gives up once it is stopping
   await publishEach(api, 1);
   await expect(ended).rejects.toMatchObject({ code: 'connection_failed' });
   expect(number).toBeLessThan(10);
+});
+
+/** Starts a worker whose timer never fires by itself, and whose handlers run until their offset is ended. */
+async function workByHand(api: LocalApi) {
+  await createStream(api);
+  const timer = createManualTimer();
+  const group = groupOf(clientOf(api, { timer }));
+  await group.declare(QUIET);
+  await publishEach(api, 1);
+  const ends: (() => void)[] = [];
+  const handler = () => new Promise<void>((resolve) => ends.push(resolve));
+  void work(group, { count: 99, concurrency: 4, handler });
+  await settle();
+  onTestFinished(() => {
+    for (const end of ends) end();
+  });
+  return { timer, ends };
+}
+
+test('S2: a worker asks for the next claim without a timer once its only claim has ended', async ({
+  api,
+}) => {
+  const { timer, ends } = await workByHand(api);
+  await publishEach(api, 1);
+  await settle();
+  expect(ends).toHaveLength(1);
+
+  ends[0]();
+  await settle();
+  expect(ends).toHaveLength(2);
+  expect(timer.waiting().filter((ms) => ms === 0)).toHaveLength(1);
+});
+
+test('S2: a worker with several claims waits a tick for the handlers that end in it', async ({
+  api,
+}) => {
+  const { timer, ends } = await workByHand(api);
+  await publishEach(api, 1);
+  timer.fire(0);
+  await settle();
+  await publishEach(api, 1);
+  for (const end of ends) end();
+  await settle();
+  expect(ends).toHaveLength(2);
+
+  timer.fire(0);
+  await settle();
+  expect(ends).toHaveLength(3);
 });
