@@ -50,7 +50,12 @@ export function createGuardedInstance(process: Process): Instance {
   return createInstance({ ...process, table }, layout);
 }
 
-export function createInstance(process: Process, layout?: Layout): Instance {
+/** Plans its receives as a server on a folder does. */
+export function createLocalInstance(process: Process): Instance {
+  return createInstance(process, undefined, { isLocal: true });
+}
+
+export function createInstance(process: Process, layout?: Layout, groupTraits = {}): Instance {
   const { clock, random } = process;
   const meter = createPrometheusMeter();
   const store = createAwsStore({ ...process, meter, telemetry, layout });
@@ -58,7 +63,7 @@ export function createInstance(process: Process, layout?: Layout): Instance {
     // Simulated time is in whole milliseconds.
     clock: { ...clock, wait: (ms, signal) => clock.wait(Math.ceil(ms), signal) },
     random,
-    store: { ...store, waker: createLocalWaker() },
+    store: { ...store, groups: { ...store.groups, ...groupTraits }, waker: createLocalWaker() },
     metrics: { ...createLogMetrics(meter), reportFailedCheck: rethrow },
     defer: queueMicrotask,
     lanes: 'stream',

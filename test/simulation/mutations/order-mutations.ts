@@ -18,6 +18,19 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'extended-despite-nack',
+    what: 'claims a new message for a single active member without checking the rows version',
+    scenario: 'lone-messages',
+    seedsMax: 200,
+    patches: [
+      {
+        file: 'lib/services/groups/receive/receive-batcher.ts',
+        find: 'keepingOrder(snapshot.view, planned.change)',
+        replace: 'planned.change',
+      },
+    ],
+  },
+  {
     name: 'claim-despite-release',
     what: 'releases a whole claim without advancing the version',
     scenario: 'single-group',

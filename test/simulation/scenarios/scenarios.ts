@@ -6,6 +6,7 @@ import { FAIR_SCENARIOS } from '../delivery/fair-scenarios.ts';
 import { FAN_OUT_SCENARIO } from '../delivery/fan-out-scenario.ts';
 import { FORWARDING_SCENARIOS } from '../delivery/forwarding-scenarios.ts';
 import { HOLD_SCENARIOS } from '../delivery/hold-scenarios.ts';
+import { LONE_MESSAGE_SCENARIO } from '../delivery/lone-message-scenario.ts';
 import { PARTITION_CRASH_SCENARIO } from '../delivery/partition-crash-scenario.ts';
 import { POSTPONING_SCENARIO } from '../delivery/postponing-scenario.ts';
 import { RATE_SCENARIOS } from '../delivery/rate-scenarios.ts';
@@ -237,6 +238,7 @@ export const SCENARIOS: readonly Scenario[] = [
   SCHEDULE_SCENARIO,
   FAN_OUT_SCENARIO,
   POSTPONING_SCENARIO,
+  LONE_MESSAGE_SCENARIO,
   ...RETURN_SCENARIOS,
   REDRIVE_SCENARIO,
   ...RETRY_SCENARIOS,

@@ -195,6 +195,57 @@ describe('receives from a local store', () => {
     expect(again).toEqual(once);
     expect(rejected.reason).toMatchObject({ code: 'claim_lost' });
   });
+
+  const append = (api, text) =>
+    api.components.log.commit([{ stream: STREAM, batch: batchOf(text), timeMs: 1 }]);
+
+  test.for([{}, { ordering: 'key' }])(
+    'S2: take a new message without loading the group %j',
+    async (settings) => {
+      const { start, calls, api } = await open(1, settings, LOCAL);
+      const process = start();
+      const first = await receive(process, 'm');
+      await append(api, 'new');
+      calls.load = 0;
+
+      expect((await receive(process, 'm', settling(first))).offsets).toEqual([1]);
+      expect(calls.load).toBe(0);
+    },
+  );
+
+  test('S2: load the group before they report that a new message must wait', async () => {
+    const { start, api } = await open(1, { max_in_flight: 1 }, LOCAL);
+    const process = start();
+    const { token } = await receive(process, 'm');
+    await settleClaim(process, REFERENCE, { claim: token, selection: { kind: 'all' } });
+    await append(api, 'new');
+
+    expect((await receive(process, 'm')).offsets).toEqual([1]);
+  });
+
+  test.for(['revision', 'first'])(
+    "S2: load the group if the stream's %s has changed",
+    async (field) => {
+      const changes = { revision: 2, first: 1 };
+      let change = {};
+      const wrapLog = (log) => ({
+        ...log,
+        async tail(name) {
+          const changed = { ...(await log.tail(name)), ...change };
+          change = {};
+          return changed;
+        },
+      });
+      const { start, calls } = await open(2, {}, { ...LOCAL, wrapLog });
+      const process = start();
+      await receive(process, 'm');
+      change = { [field]: changes[field] };
+      calls.load = 0;
+
+      expect((await receive(process, 'm')).offsets).toEqual([1]);
+      expect(calls).toMatchObject({ load: 1, change: 2, refused: 0 });
+    },
+  );
 });
 
 describe('an acknowledgement', () => {
