@@ -7,6 +7,7 @@ import { EMPTY_OUTBOX } from '../dead-letters/outbox.ts';
 import { withParkedCounts } from '../fairness/group-lines.ts';
 import { offset } from '../log/ids.ts';
 import type { Gap } from '../log/position.ts';
+import { EMPTY_INDEX } from '../queues/queue-state.ts';
 import { type DeliveryRow, rowOffset, runsOfRows } from './delivery-row.ts';
 import {
   type ClaimChange,
@@ -54,6 +55,7 @@ export function withDrop(
     { reason: 'lost', runs: without(runs, removed) },
   ];
   const outbox = change.structure?.outbox ?? view.state.outbox ?? EMPTY_OUTBOX;
+  const queue = change.structure?.queue ?? view.state.queue;
   return {
     ...change,
     drops: drops.filter((drop) => drop.runs.length > 0),
@@ -62,6 +64,8 @@ export function withDrop(
       ...nextVersionOf(view.state),
       ...change.structure,
       outbox: { ...outbox, dropped: outbox.dropped + countOf(runs) },
+      // The sizes of these messages are unknown, so a queue counts its bytes again.
+      ...(queue && queue.bytes > 0 && { queue: { ...queue, ...EMPTY_INDEX } }),
     },
   };
 }

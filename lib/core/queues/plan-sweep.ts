@@ -174,7 +174,7 @@ function resetIndex(view: QueueView, { nowMs }: Horizon): GroupChange | undefine
     const expiries = isExpiring(rules) ? [{ first: 0, end: queue.indexed, dueMs: nowMs }] : [];
     return withQueueState(view, { ...(isKept ? { expiries, overdue: [] } : EMPTY_INDEX), key });
   }
-  // A lost message, or a settlement that raced with a new limit, leaves its size behind.
+  // A settlement that raced with a new limit leaves its size behind.
   if (queue.bytes !== 0 && depthOf({ ...view, next: offset(queue.indexed) }) === 0)
     return withQueueState(view, { bytes: 0 });
   return undefined;

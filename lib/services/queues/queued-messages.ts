@@ -16,7 +16,7 @@ import { offset } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { MessageAttributes } from '../../core/queues/plan-index.ts';
 import { type QueueView, queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
-import type { QueueRules } from '../../core/queues/queue-state.ts';
+import { EMPTY_INDEX, type QueueRules } from '../../core/queues/queue-state.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ChunkRange, LogStore, StoredChunk } from '../../ports/log-store.ts';
 import { LostMessages, unavailableError } from '../../ports/store-error.ts';
@@ -156,13 +156,24 @@ export function sizeOf({ sparesConsumers }: QueueRules, record: WireRecord): num
 
 export async function readSize(
   log: LogStore,
-  { loaded, view }: QueueSnapshot,
+  snapshot: QueueSnapshot,
   runs: OffsetRuns,
 ): Promise<number> {
-  let bytes = 0;
-  for await (const messages of readStored(log, loaded, runs))
-    for (const { record } of messages) bytes += sizeOf(view.rules, record);
-  return bytes;
+  return (await measure(log, snapshot, runs)).size;
+}
+
+async function measure(
+  log: LogStore,
+  { loaded, view }: QueueSnapshot,
+  runs: OffsetRuns,
+): Promise<{ readonly size: number; readonly hasLost: boolean }> {
+  let size = 0;
+  let count = 0;
+  for await (const messages of readStored(log, loaded, runs)) {
+    for (const { record } of messages) size += sizeOf(view.rules, record);
+    count += messages.length;
+  }
+  return { size, hasLost: count < countOf(runs) };
 }
 
 /** If the queue limits its bytes, subtracts those of the messages that `change` removes, in the same write. */
@@ -174,11 +185,13 @@ export async function releaseBytes(
   const view = queueView(group);
   const { indexed, bytes, uncounted } = view.queue;
   if (view.rules.maxBytes === null || runs.length === 0) return change;
-  const size = await readSize(
+  const { size, hasLost } = await measure(
     log,
     { loaded, view },
     without(belowOffset(runs, indexed), uncounted),
   );
+  // A lost message's size is unknown. If it stayed in the count, the limit would drop messages that fit.
+  if (hasLost) return withQueueState(view, EMPTY_INDEX, change);
   return withQueueState(view, { bytes: bytes - size, uncounted: without(uncounted, runs) }, change);
 }
 
