@@ -26,7 +26,7 @@ const STEP_MESSAGES_MAX = 4_096;
 
 /**
  * Adds up the messages that stay, from the last to overflow backwards, so the limit and not the backlog decides how
- * much is read. Returns undefined if time runs out.
+ * much is read. Returns undefined if time runs out, or if a message is lost, whose size the queue may still count.
  */
 export async function countOverBytes(
   components: Components,
@@ -46,7 +46,7 @@ export async function countOverBytes(
   return 0;
 }
 
-/** Returns the older messages that do not fit, and the bytes that stay free. Undefined if time runs out. */
+/** Returns the older messages that do not fit, and the bytes that stay free. Undefined if the count cannot finish. */
 async function fitNewest(
   components: Components,
   count: ByteCount,
@@ -66,17 +66,19 @@ async function fitNewest(
   return rest;
 }
 
-/** Subtracts the sizes of the messages, and stops reading once the result is negative. Undefined if time runs out. */
+/** Subtracts the sizes of the messages, and stops reading once the result is negative. Undefined if the count cannot finish. */
 async function freeAfter(
   { log, clock }: Components,
   { snapshot: { loaded, view }, endMs }: ByteCount,
   { runs, free }: Unplaced,
 ): Promise<number | undefined> {
   let rest = free;
+  let unread = countOf(runs);
   for await (const messages of readStored(log, loaded, free < 0 ? [] : runs)) {
     for (const { record } of messages) rest -= sizeOf(view.rules, record);
+    unread -= messages.length;
     if (rest < 0) break;
     if (clock.elapsedMs() >= endMs) return undefined;
   }
-  return rest;
+  return rest < 0 || unread === 0 ? rest : undefined;
 }

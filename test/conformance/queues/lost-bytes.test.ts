@@ -60,4 +60,13 @@ describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
 
     expect(await queue.texts()).toEqual(small('abcdefghij'));
   });
+
+  test('T50: a preview that finds a lost message does not rule out a loss', async () => {
+    const queue = await openLosing();
+    queue.lose();
+
+    expect(await queue.post('preview', { max_length_bytes: 50 })).toMatchObject({
+      removals: { complete: false },
+    });
+  });
 });
