@@ -1,4 +1,5 @@
 /** Checks the key of a selection, and repeats a request for as long as it returns a cursor (SPEC S34, S35). */
+import { asFields } from '../../wire/fields.ts';
 import { ClientError, invalid } from '../client-error.ts';
 import { rejectNull } from '../options.ts';
 
@@ -50,6 +51,8 @@ function checkKey(key: unknown): void {
 /** For a purge. Any option may be a mistyped selector, which a service of 0.10.0 would ignore. */
 export function refuseSelectors(options: unknown): void {
   if (options === undefined || options === null) return;
+  // A bound `purge` can be a listener. React's events are no instances of `Event`.
+  if (typeof asFields(options)['preventDefault'] === 'function') return;
   if (isOptionsObject(options) && fieldNamesOf(options).length === 0) return;
   throw invalid(
     'options',

@@ -9,8 +9,9 @@ import {
 import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import type { Selection } from '../../services/groups/message-search.ts';
 import { invalid } from '../../services/shared/log-error.ts';
+import { readBody } from '../body/read-body.ts';
 import { textValue } from '../schemas/log-values.ts';
-import { type BodyDefinition, readJsonBytes } from '../shared/control-body.ts';
+import type { BodyDefinition } from '../shared/control-body.ts';
 import { neverNull } from '../shared/query.ts';
 import { positionOf, type RunFields, serializeCursor } from './run-cursor.ts';
 
@@ -73,13 +74,15 @@ export function serializeGroupCursor(
 /** What tools send for a request without arguments. */
 const BLANK_BODY = /^(?:\{\s*\}|null)?$/;
 
-/** For a purge. Any other body may be a mistyped selector, even if it is not valid JSON. */
+/** For a purge. Any other body may be a mistyped selector, whatever its syntax or content type. */
 export const NO_SELECTORS: BodyDefinition<void> = {
   async read(request) {
-    const text = await readJsonBytes(request, SETTLEMENT_BODY_BYTES_MAX, (bytes) =>
-      Buffer.from(bytes).toString().trim(),
-    );
-    if (BLANK_BODY.test(text ?? '')) return;
+    // An empty body is not valid in any `Content-Encoding`.
+    if (request.raw.headers.get('content-length') === '0') return;
+    const body = await readBody(request, SETTLEMENT_BODY_BYTES_MAX);
+    const text = Buffer.from(body.bytes).toString();
+    body.release();
+    if (BLANK_BODY.test(text.trim())) return;
     throw invalid(
       'the body',
       'purge removes every message, and takes no body; omit the body, or use discard with a key or offsets',

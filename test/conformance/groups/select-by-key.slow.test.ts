@@ -502,3 +502,36 @@ test('Q23: a purge refuses a selector, and a discard needs one', async () => {
   for (const body of [undefined, '', '{}', '{ }\n', 'null'])
     expect((await api.call(`POST ${path}/purge`, { body })).status, body).toBe(200);
 });
+
+test.for(['application/octet-stream', 'application/xml', 'multipart/form-data'])(
+  'Q23: a purge judges a body of %s by its content',
+  async (type) => {
+    const { api, path, describe } = await withMessages({ kind: 'queue' }, [OURS]);
+    const purge = async (body) =>
+      (await api.call(`POST ${path}/purge`, { headers: { 'content-type': type }, body })).status;
+
+    expect(await purge('{"key":"a"}')).toBe(400);
+    expect(await describe()).toMatchObject({ depth: 1 });
+    for (const body of ['', '{}', 'null']) expect(await purge(body), body).toBe(200);
+  },
+);
+
+test('Q23: a purge ignores the encoding of an empty body', async () => {
+  const { api, path } = await withMessages({ kind: 'queue' }, [OURS]);
+  const headers = { 'content-encoding': 'gzip', 'content-length': '0' };
+
+  expect((await api.call(`POST ${path}/purge`, { headers })).json()).toEqual({ purged: 1 });
+});
+
+test('Q23: a bound purge works as an event listener and as a test hook', async () => {
+  const { client, subject } = await withMessages({ kind: 'queue' }, [OURS]);
+  const stream = client.stream('other');
+  await stream.declare();
+  await stream.publish({ text: 'a' });
+
+  for (const purge of [subject, stream].map((one) => one.purge.bind(one))) {
+    expect(await purge(new Event('click'))).toEqual({ purged: 1 });
+    // Jest and Mocha pass a callback to a hook that has a parameter.
+    expect(purge).toHaveLength(0);
+  }
+});

@@ -181,7 +181,7 @@ const REQUESTS: readonly Request[] = (
 
     ...QUEUE_REQUESTS,
     ['POST /v1/queues/jobs/purge', { body: TOO_LONG }],
-    ['POST /v1/queues/jobs/purge', XML],
+    ['POST /v1/queues/jobs/purge', { body: 'a', headers: { 'content-encoding': 'br' } }],
     ...EXCHANGE_REQUESTS,
     [`POST ${MESSAGES}`, { body: { messages: [LATE] } }],
     [`POST ${MESSAGES}`, { body: { messages: HUNDRED_LATE } }],
