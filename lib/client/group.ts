@@ -65,13 +65,16 @@ export interface Delivery {
   readonly due?: number;
 }
 
-export interface DeadSelection extends KeySelector, SearchControls {
+export interface DeadSelection extends KeySelector {
   readonly reason?: string;
   /** An `error_type` of {@link Group.errors}. */
   readonly errorType?: string;
   /** Not on a super stream. */
   readonly offsets?: readonly number[];
 }
+
+/** A union, so that the options of a retry fit too, although their `onProgress` has another type. */
+type DeadOptions = DeadSelection | (DeadSelection & SearchControls);
 
 export type { ErrorCounts };
 
@@ -187,16 +190,19 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
   }
 
   /** Requeues dead messages: all, or the selected ones. Returns the count. */
-  redrive(which: DeadSelection = {}): Promise<number> {
+  redrive(which: DeadOptions = {}): Promise<number> {
     return this.#takeDead('redrive', which);
   }
 
   /** Finishes dead messages without delivering them. Selects like {@link redrive}, and returns the count. */
-  discard(which: DeadSelection = {}): Promise<number> {
+  discard(which: DeadOptions = {}): Promise<number> {
     return this.#takeDead('discard', which);
   }
 
-  async #takeDead(action: 'redrive' | 'discard', which: DeadSelection): Promise<number> {
+  async #takeDead(
+    action: 'redrive' | 'discard',
+    which: DeadSelection & SearchControls,
+  ): Promise<number> {
     const { errorType, onProgress: _, signal: __, ...others } = checkedSelection(which);
     const send = (cursor: string | undefined) =>
       askGroup(

@@ -7,6 +7,7 @@ import * as z from 'zod';
 import {
   type Client,
   connect,
+  type DeadSelection,
   type Exchange,
   type ExchangeSettings,
   type Group,
@@ -18,6 +19,8 @@ import {
   type PushSettings,
   type Queue,
   type QueueSettings,
+  type RedriveOptions,
+  type RetryNowOptions,
   type ScheduleDeclaration,
   type ScheduleDescription,
   type Stream,
@@ -238,4 +241,19 @@ test('LR16: a webhook has the type of each framework’s handler', () => {
 
 test('a receive request keeps the required lease of earlier releases', () => {
   expectTypeOf<ReceiveRequest['leaseMs']>().toEqualTypeOf<number>();
+});
+
+test('one selection fits the repairs of groups and queues, as in earlier releases', () => {
+  type GroupRepair = Parameters<Group['redrive' | 'discard']>[0];
+
+  expectTypeOf<DeadSelection>().toExtend<RetryNowOptions & RedriveOptions>();
+  expectTypeOf<RetryNowOptions | RedriveOptions>().toExtend<GroupRepair>();
+  expectTypeOf((group: Group) =>
+    group.redrive({ key: 'a', onProgress: (count) => count.toFixed() }),
+  ).toBeFunction();
+});
+
+test('a mock of a queue’s discard keeps the required offsets of earlier releases', () => {
+  expectTypeOf<Parameters<Queue['discard']>[0]['offsets']>().toEqualTypeOf<readonly number[]>();
+  expectTypeOf((queue: Queue) => queue.discard({ key: 'a' })).toBeFunction();
 });
