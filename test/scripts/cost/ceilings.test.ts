@@ -1,13 +1,12 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { CEILINGS, ceilingWarnings } from '../../../lib/programs/cost/ceilings.ts';
+import { CEILINGS, ceilingWarnings, DELAYED_CEILINGS } from '../../../lib/programs/cost/ceilings.ts';
 import { warningReport } from '../../../lib/programs/cost/report.ts';
 import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 
-const PAGE = ['docs/capacity.md', 'docs/reference/ceilings.md']
-  .map((path) => readFileSync(path, 'utf8'))
-  .join('');
+const GUIDE = readFileSync('docs/capacity.md', 'utf8');
+const PAGE = readFileSync('docs/reference/ceilings.md', 'utf8');
 const PUSH = { push: true, readers: '1' };
 const LARGE_CALLS = { ...PUSH, 'push-batch': '100' };
 const KEYS = { 'idempotency-keys': true };
@@ -79,6 +78,16 @@ test.each(Object.keys(CEILINGS))(
   },
 );
 
+test.for([
+  ['Publishes |', CEILINGS.streamPublishes],
+  ['Publishes with an idempotency key', CEILINGS.checkedPublishes],
+  ['Delayed publishes', DELAYED_CEILINGS.streamSingles],
+])('the guide plans with four fifths of the ceiling in its row "%s"', ([start, ceiling]) => {
+  const row = GUIDE.split('\n').find((line) => line.startsWith(`| ${start}`));
+
+  expect(Number.parseInt(row.split('|')[2], 10)).toBe((4 * ceiling) / 5);
+});
+
 test.each([
   [KEYS, { streams: '3' }],
   [{ deduplication: '100' }, { streams: '3' }],
@@ -143,10 +152,10 @@ test('partitions are not advised for stream order without saying that they end i
 });
 
 test('more push memory is advised from the rate that the manual gives for the built function', () => {
-  const rate = Number(/together get more than (\d+) events/.exec(PAGE)[1]) / 2;
+  const rate = Number(/together get more than (\d+) events/.exec(GUIDE)[1]) / 2;
   const flags = { ...PUSH, readers: '2', ...perSecond(rate + 1) };
 
-  expect(PAGE).toContain(`| Pushed events | ${2 * rate} for all targets together.`);
+  expect(GUIDE).toContain(`| Pushed events | ${2 * rate} for all targets together.`);
   expect(reportFor(flags)).toContain('set push_memory_mb (--push-memory) to 1024');
   expect(reportFor({ ...flags, ...perSecond(rate) })).toBe('');
   expect(reportFor({ ...flags, 'push-memory': '1024' })).toBe('');
