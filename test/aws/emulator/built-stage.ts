@@ -38,6 +38,8 @@ export async function deploy({ bucket, table }, outdir, build = buildFunctions) 
   }
   const coldClient = async () => connect({ url: await coldUrl() });
   return {
+    start,
+    log: () => log.mock.calls.map(([line]) => `${line}`),
     maintain: () => start('maintain')({}, CONTEXT),
     push: (event) => start('push')(event, { ...CONTEXT, getRemainingTimeInMillis: () => 900_000 }),
     coldUrl,
