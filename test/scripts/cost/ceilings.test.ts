@@ -1,7 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { CEILINGS, ceilingWarnings, DELAYED_CEILINGS } from '../../../lib/programs/cost/ceilings.ts';
+import {
+  CEILINGS,
+  ceilingWarnings,
+  DELAYED_CEILINGS,
+} from '../../../lib/programs/cost/ceilings.ts';
 import { warningReport } from '../../../lib/programs/cost/report.ts';
 import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
 
