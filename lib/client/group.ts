@@ -73,7 +73,7 @@ export interface DeadSelection extends KeySelector {
   readonly offsets?: readonly number[];
 }
 
-/** A union, so that the options of a retry fit too, although their `onProgress` has another type. */
+// A union, so that the options of a retry fit too, although their `onProgress` has another type.
 type DeadOptions = DeadSelection | (DeadSelection & SearchControls);
 
 export type { ErrorCounts };

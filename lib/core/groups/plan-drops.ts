@@ -7,7 +7,7 @@ import { EMPTY_OUTBOX } from '../dead-letters/outbox.ts';
 import { withParkedCounts } from '../fairness/group-lines.ts';
 import { offset } from '../log/ids.ts';
 import type { Gap } from '../log/position.ts';
-import { EMPTY_INDEX } from '../queues/queue-state.ts';
+import { type QueueState, RECOUNT } from '../queues/queue-state.ts';
 import { type DeliveryRow, rowOffset, runsOfRows } from './delivery-row.ts';
 import {
   type ClaimChange,
@@ -24,6 +24,7 @@ import {
   inFlightRuns,
   unscannedRuns,
 } from './group-view.ts';
+import { FOLLOW_UP_MS } from './next-check.ts';
 import {
   belowOffset,
   countOf,
@@ -56,6 +57,9 @@ export function withDrop(
   ];
   const outbox = change.structure?.outbox ?? view.state.outbox ?? EMPTY_OUTBOX;
   const queue = change.structure?.queue ?? view.state.queue;
+  // A queue's check reclaims the storage that these messages have kept.
+  const checkMs = view.settings.queue ? view.nowMs + FOLLOW_UP_MS : Number.POSITIVE_INFINITY;
+  const dueMs = change.structure?.leaseDueMs ?? view.state.leaseDueMs ?? Number.POSITIVE_INFINITY;
   return {
     ...change,
     drops: drops.filter((drop) => drop.runs.length > 0),
@@ -64,10 +68,15 @@ export function withDrop(
       ...nextVersionOf(view.state),
       ...change.structure,
       outbox: { ...outbox, dropped: outbox.dropped + countOf(runs) },
-      // The sizes of these messages are unknown, so a queue counts its bytes again.
-      ...(queue && queue.bytes > 0 && { queue: { ...queue, ...EMPTY_INDEX } }),
+      ...(queue && { queue: withoutDropped(queue, runs) }),
+      ...(checkMs < dueMs && { leaseDueMs: checkMs }),
     },
   };
+}
+
+/** The sizes of these messages are unknown, so the queue counts its bytes again. */
+function withoutDropped(queue: QueueState, runs: OffsetRuns): QueueState {
+  return { ...queue, ...(queue.bytes > 0 && RECOUNT), offered: without(queue.offered, runs) };
 }
 
 /** {@link withDrop} for the gap that a read of these messages ran into. */

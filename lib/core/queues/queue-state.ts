@@ -78,14 +78,10 @@ export interface QueueState {
   readonly arrivals: readonly Arrival[];
 }
 
-export const EMPTY_INDEX = {
-  indexed: 0,
-  bytes: 0,
-  expiries: [],
-  overdue: [],
-  offered: [],
-  uncounted: [],
-} as const;
+/** Starts the index again after a message of unknown size was lost. Offers stay, because no index can restore them. */
+export const RECOUNT = { indexed: 0, bytes: 0, expiries: [], overdue: [], uncounted: [] } as const;
+
+export const EMPTY_INDEX = { ...RECOUNT, offered: [] } as const;
 
 export const NEW_QUEUE: QueueState = {
   ...EMPTY_INDEX,

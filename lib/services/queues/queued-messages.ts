@@ -10,13 +10,14 @@ import {
   fromOffset,
   hasOffset,
   type OffsetRuns,
+  runsOf,
   without,
 } from '../../core/groups/offset-runs.ts';
 import { offset } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { MessageAttributes } from '../../core/queues/plan-index.ts';
 import { type QueueView, queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
-import { EMPTY_INDEX, type QueueRules } from '../../core/queues/queue-state.ts';
+import { type QueueRules, RECOUNT } from '../../core/queues/queue-state.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ChunkRange, LogStore, StoredChunk } from '../../ports/log-store.ts';
 import { LostMessages, unavailableError } from '../../ports/store-error.ts';
@@ -166,14 +167,16 @@ async function measure(
   log: LogStore,
   { loaded, view }: QueueSnapshot,
   runs: OffsetRuns,
-): Promise<{ readonly size: number; readonly hasLost: boolean }> {
+): Promise<{ readonly size: number; readonly lost: OffsetRuns }> {
   let size = 0;
-  let count = 0;
+  const stored: number[] = [];
   for await (const messages of readStored(log, loaded, runs)) {
-    for (const { record } of messages) size += sizeOf(view.rules, record);
-    count += messages.length;
+    for (const message of messages) {
+      size += sizeOf(view.rules, message.record);
+      stored.push(message.offset);
+    }
   }
-  return { size, hasLost: count < countOf(runs) };
+  return { size, lost: stored.length === countOf(runs) ? [] : without(runs, runsOf(stored)) };
 }
 
 /** If the queue limits its bytes, subtracts those of the messages that `change` removes, in the same write. */
@@ -185,13 +188,13 @@ export async function releaseBytes(
   const view = queueView(group);
   const { indexed, bytes, uncounted } = view.queue;
   if (view.rules.maxBytes === null || runs.length === 0) return change;
-  const { size, hasLost } = await measure(
+  const { size, lost } = await measure(
     log,
     { loaded, view },
     without(belowOffset(runs, indexed), uncounted),
   );
   // A lost message's size is unknown. If it stayed in the count, the limit would drop messages that fit.
-  if (hasLost) return withQueueState(view, EMPTY_INDEX, change);
+  if (lost.length > 0) return withQueueState(view, RECOUNT, change);
   return withQueueState(view, { bytes: bytes - size, uncounted: without(uncounted, runs) }, change);
 }
 
@@ -203,8 +206,13 @@ export async function planUncounted(
 ): Promise<GroupChange> {
   const { bytes, uncounted } = snapshot.view.queue;
   const returned = await readSize(log, snapshot, without(uncounted, runs));
-  const taken = await readSize(log, snapshot, without(runs, uncounted));
-  return withQueueState(snapshot.view, { bytes: bytes + returned - taken, uncounted: runs });
+  const taken = await measure(log, snapshot, without(runs, uncounted));
+  if (taken.lost.length > 0) {
+    // All lost messages among them stay marked, or each recount would cause another.
+    const { lost } = await measure(log, snapshot, runs);
+    return withQueueState(snapshot.view, { ...RECOUNT, uncounted: lost });
+  }
+  return withQueueState(snapshot.view, { bytes: bytes + returned - taken.size, uncounted: runs });
 }
 
 const DELIVERY_COUNT = 'x-delivery-count';

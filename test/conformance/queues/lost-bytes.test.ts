@@ -1,35 +1,42 @@
 /** A message that storage has lost must not go on counting towards a queue's `max_length_bytes`. */
 import { describe, expect, onTestFinished } from 'vitest';
 import { LostMessages } from '../../../lib/ports/store-error.ts';
+import { updateDefinition } from '../../../lib/services/queues/queue-catalog.ts';
 import { createApi } from '../../support/api.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
-import { newQueue, textsIn } from '../../support/queues/queue-steps.ts';
+import { newQueue, textsIn, urgent } from '../../support/queues/queue-steps.ts';
 
 const small = (letters: string) => [...letters].map((letter) => letter.repeat(10));
 
 describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
   const test = groupTest(store);
 
-  /** Has a message of 60 bytes, and then three of 10. `lose` takes the first from the store. */
-  async function openLosing() {
-    let isLost = false;
+  /** `lose` takes the first `count` messages from the store. */
+  async function openEmpty(settings = {}) {
+    let lostEnd = 0;
     const wrapLog = (log) => ({
       ...log,
       readChunks: (range) =>
-        isLost && range.from === 0
-          ? Promise.reject(new LostMessages('the test', { start: 0, end: 1 }))
+        range.from < lostEnd
+          ? Promise.reject(new LostMessages('the test', { start: 0, end: lostEnd }))
           : log.readChunks(range),
     });
     const api = createApi({ store, wrapLog });
     onTestFinished(() => api.close());
-    const queue = await newQueue(api, 'q', { max_length_bytes: 100 });
+    const queue = await newQueue(api, 'q', { max_length_bytes: 100, ...settings });
+    const lose = (count = 1) => {
+      lostEnd = count;
+    };
+    return { ...queue, api, lose };
+  }
+
+  /** Has a message of 60 bytes, and then three of 10. */
+  async function openLosing(settings = {}) {
+    const queue = await openEmpty(settings);
     await queue.publish('x'.repeat(60));
     await queue.publish(...small('abc'));
     await queue.describe();
-    const lose = () => {
-      isLost = true;
-    };
-    return { ...queue, lose };
+    return queue;
   }
 
   test('Q5 Q11: drops no further message when a lost one overflows', async () => {
@@ -59,6 +66,35 @@ describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
     await queue.publish(...small('defghij'));
 
     expect(await queue.texts()).toEqual(small('abcdefghij'));
+  });
+
+  test('Q11 Q13: has the room of lost messages in flight, if only waiting ones count', async () => {
+    const queue = await openLosing({ limits_apply_to: 'waiting' });
+    const { claim } = await queue.receive({ max: 2 });
+    queue.lose(1);
+    await queue.publish(...small('de'));
+    queue.lose(2);
+    await queue.publish(...small('fghijk'));
+
+    expect(await queue.texts()).toEqual(small('bcdefghijk'));
+    await queue.post('ack', { claim });
+    expect(await queue.texts()).toEqual(small('bcdefghijk'));
+  });
+
+  test('Q11 Q13: does not expire the messages that it has offered to a consumer', async () => {
+    const queue = await openEmpty({ limits_apply_to: 'waiting', message_ttl: 0, max_priority: 3 });
+    const consumers = { a: { capacity: 5, stated_ms: queue.api.clock.nowMs() } };
+    await updateDefinition(queue.api.components, 'q', (before) => ({
+      ...before,
+      gateway: { consumers },
+    }));
+    await queue.publish(urgent('lost', 3));
+    const { claim } = await queue.receive({ max: 1, member: 'a' });
+    await queue.publish(urgent('a', 3), urgent('b', 3));
+    queue.lose();
+    await queue.post('ack', { claim });
+
+    expect(textsIn(await queue.receive({ max: 5, member: 'a' }))).toEqual(['a', 'b']);
   });
 
   test('T50: a preview that finds a lost message does not rule out a loss', async () => {

@@ -212,4 +212,52 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
+  {
+    name: 'lost-bytes-kept-by-drop',
+    what: 'keeps the size of a lost message that a receive has dropped',
+    scenario: 'losing-bytes',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/core/groups/plan-drops.ts',
+        find: 'queue.bytes > 0 && RECOUNT',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'lost-bytes-kept-by-removal',
+    what: 'keeps the size of a lost message that it removes',
+    scenario: 'losing-bytes',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/services/queues/queued-messages.ts',
+        find: 'if (lost.length > 0) return',
+        replace: 'if (false) return',
+      },
+    ],
+  },
+  {
+    name: 'lost-bytes-kept-in-flight',
+    what: 'keeps the size of a lost message that is leased or offered',
+    scenario: 'losing-bytes',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/services/queues/queued-messages.ts',
+        find: 'if (taken.lost.length > 0)',
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    name: 'lost-drop-unchecked',
+    what: 'schedules no check after dropping a lost message from a queue',
+    scenario: 'losing-bytes',
+    seedsMax: 2_000,
+    patches: [
+      { file: 'lib/core/groups/plan-drops.ts', find: 'checkMs < dueMs &&', replace: 'false &&' },
+    ],
+  },
 ];

@@ -1,0 +1,25 @@
+/** The bucket loses messages of a queue that limits its bytes, and that may spare those for which a consumer has credit. */
+import type { Scenario } from '../scenarios/scenario.ts';
+import { publish, schedule, take, work } from './clients.ts';
+import { COMMON, queue, somePriorities, stateCapacity } from './delivery-scenarios.ts';
+import type { DeliveryStage } from './delivery-stage.ts';
+import { loseObject } from './removals.ts';
+
+export const LOST_BYTES_SCENARIO: Scenario<DeliveryStage> = {
+  name: 'losing-bytes',
+  ...COMMON,
+  ...queue((chance) => ({
+    max_length_bytes: 5 + chance.below(40),
+    ...(chance.percent(70) && { limits_apply_to: 'waiting' }),
+    ...(chance.percent(30) && { message_ttl: chance.below(2_000) }),
+    ...somePriorities(chance),
+  })),
+  cast: [
+    { work: stateCapacity, clients: 1, rounds: 4 },
+    { work: publish, clients: 2, rounds: 5 },
+    { work: loseObject, clients: 1, rounds: 4 },
+    { work: work(['ack', 'requeue', 'deadLetter', 'unsent'], ['a']), clients: 2, rounds: 5 },
+    { work: take, clients: 1, rounds: 3 },
+    { work: schedule, clients: 1, rounds: 4 },
+  ],
+};
