@@ -54,6 +54,7 @@ QUEUE = "jobs"
 QUEUE_PATH = "/v1/queues/{queue}"
 ENQUEUE = f"POST {QUEUE_PATH}/messages"
 SETTLE = [f"POST {path}/{verb}" for path in [*GROUPS, QUEUE_PATH] for verb in ("ack", "nack", "release", "extend")]
+SELECT = re.compile(r"/(queues|groups)/\{\w+\}/(get|errors|deliveries|retry|redrive|discard)$")
 
 # What was restored, by its path, and is as it was then; of a group with the claim of its member.
 UNCHANGED = {}
@@ -138,6 +139,7 @@ def before_call(_context, case, _kwargs):
             # It is opaque, so its schema has no pattern.
             case.headers["Varve-Source-Id"] = "0" * 32
         keep_together(case)
+        align_run(case)
         settle_what_is_claimed(case, claim)
     else:
         make_wrong(case)
@@ -541,6 +543,18 @@ def settle_what_is_claimed(case, claim):
     for member, value in (("offsets", [offset]), ("through", offset)):
         if member in settled:
             settled[member] = value
+
+
+def align_run(case):
+    """A run's cursor has the hash of its key, so it comes from a response. Only a retry has a cursor without a key."""
+    if not SELECT.search(case.path):
+        return
+    asked = case.body if isinstance(case.body, dict) else case.query or {}
+    if "key" in asked:
+        asked.pop("keys", None)
+    cursor = asked.pop("cursor", None)
+    if cursor and "key" not in asked and case.path.endswith("/retry"):
+        asked["cursor"] = cursor.split(".")[0]
 
 
 def align_selection(selection):
