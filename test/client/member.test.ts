@@ -184,7 +184,7 @@ async function workByHand(api: LocalApi) {
   return { timer, ends };
 }
 
-test('S2: a worker asks for the next claim without a timer once its only claim has ended', async ({
+test('LR33: a worker asks for the next claim without a timer once its only claim has ended', async ({
   api,
 }) => {
   const { timer, ends } = await workByHand(api);
@@ -198,7 +198,7 @@ test('S2: a worker asks for the next claim without a timer once its only claim h
   expect(timer.waiting().filter((ms) => ms === 0)).toHaveLength(1);
 });
 
-test('S2: a worker with several claims waits a tick for the handlers that end in it', async ({
+test('LR33: a worker with several claims waits a tick for the handlers that end in it', async ({
   api,
 }) => {
   const { timer, ends } = await workByHand(api);

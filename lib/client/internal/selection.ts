@@ -51,7 +51,7 @@ function checkKey(key: unknown): void {
 /** For a purge. Any option may be a mistyped selector, which a service of 0.10.0 would ignore. */
 export function refuseSelectors(options: unknown): void {
   if (options === undefined || options === null) return;
-  // A bound `purge` can be a listener. React's events are no instances of `Event`.
+  // A bound `purge` can be a listener. React's events are not instances of `Event`.
   if (typeof asFields(options)['preventDefault'] === 'function') return;
   if (isOptionsObject(options) && fieldNamesOf(options).length === 0) return;
   throw invalid(
