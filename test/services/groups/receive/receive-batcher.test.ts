@@ -223,6 +223,20 @@ describe('receives from a local store', () => {
     expect((await receive(process, 'm')).offsets).toEqual([1]);
   });
 
+  test('S2: load the group if another process has created the stream again', async () => {
+    const { start, calls, api } = await open(1, {}, LOCAL);
+    const process = start();
+    await receive(process, 'm');
+    await api.call(`DELETE /v1/streams/${STREAM}`);
+    const batch = batchOf('first', 'second');
+    await api.components.log.commit([{ stream: STREAM, batch, timeMs: 1, createAs: idOf(2) }]);
+    await api.call(`PUT /v1/streams/${STREAM}/groups/${GROUP}`, { body: { start: 'first' } });
+    calls.change = 0;
+
+    expect((await receive(process, 'm')).offsets).toEqual([0]);
+    expect(calls).toMatchObject({ change: 1, refused: 0 });
+  });
+
   test.for(['revision', 'first'])(
     "S2: load the group if the stream's %s has changed",
     async (field) => {
