@@ -30,9 +30,10 @@ const STOP_MS_MAX = 8_000;
 const POLL_MS = 50;
 const PROMPT_LOG = new URL('prompt-log.mjs', import.meta.url).href;
 const FORWARD_LOG = new URL('forward-log.mjs', import.meta.url).href;
+const ROUTINE_LINE = /^\[\S+\] \{"level":"info","event":[^\n]*\n/gm;
 
 export interface EmulatorOptions {
-  /** Receives the output and the errors of Node functions, as lines that start with the function's name. */
+  /** Receives the new lines of `logFile`, without the routine ones of Varve's functions. */
   readonly onLog?: (lines: string) => void;
   /** Enforces IAM policies. The access key `test` is the account's root user. */
   readonly auth?: boolean;
@@ -46,6 +47,11 @@ export interface Emulator {
   /** `http://127.0.0.1:PORT`, for all services. */
   readonly url: string;
   readonly pid: number;
+  /**
+   * The output and the errors of Node functions, as lines that start with the function's name. An invocation's lines
+   * are written before it returns.
+   */
+  readonly logFile: string;
   /** Resolves when the process exits, for any reason. */
   readonly exited: Promise<unknown>;
   stop(): Promise<void>;
@@ -66,9 +72,12 @@ export async function startEmulator({
   const command = await installEmulator(signal);
   const port = await freePort(wanted);
   const folder = mkdtempSync(join(tmpdir(), 'varve-emulator-'));
-  const log = onLog && followLog(join(folder, 'functions.log'), onLog);
+  const logFile = join(folder, 'functions.log');
+  writeFileSync(logFile, '');
+  const log = onLog && followLog(logFile, onLog);
+  const forwardLog = `${FORWARD_LOG}?${new URLSearchParams({ file: logFile })}`;
   // The emulator's own worker calls url.parse, which would warn at every cold start.
-  const nodeOptions = `--disable-warning=DEP0169 --import=${PROMPT_LOG}${log ? ` --import=${log.preload}` : ''}`;
+  const nodeOptions = `--disable-warning=DEP0169 --import=${PROMPT_LOG} --import=${forwardLog}`;
   const wrapperFolder = writeNodeWrapper(folder, nodeOptions);
   const child = spawn(command, [], {
     stdio: ['ignore', 'ignore', 'inherit'],
@@ -108,7 +117,7 @@ export async function startEmulator({
     signal?.throwIfAborted();
     throw error;
   }
-  return { url, pid: child.pid ?? 0, exited: gone, stop };
+  return { url, pid: child.pid ?? 0, logFile, exited: gone, stop };
 }
 
 /** A function's own NODE_OPTIONS replace the emulator's, so this `node` combines them. Returns its folder. */
@@ -124,14 +133,13 @@ exec ${shellWord(process.execPath)} "$@"
 }
 
 function followLog(file: string, onLog: (lines: string) => void) {
-  const descriptor = openSync(file, 'w+');
+  const descriptor = openSync(file, 'r');
   const timer = setInterval(() => {
     // Continues at the descriptor's position.
-    const lines = readFileSync(descriptor, 'utf8');
+    const lines = readFileSync(descriptor, 'utf8').replace(ROUTINE_LINE, '');
     if (lines) onLog(lines);
   }, POLL_MS);
   return {
-    preload: `${FORWARD_LOG}?${new URLSearchParams({ file })}`,
     close() {
       clearInterval(timer);
       closeSync(descriptor);

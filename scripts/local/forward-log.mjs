@@ -1,6 +1,6 @@
 /**
  * Preloaded into the emulator's Lambda workers. Appends their output and their errors to the file in this module's
- * query, because ministack shows a log only after its invocation.
+ * query, because ministack shows a log only after its invocation, and can miss its last lines.
  */
 import { appendFileSync } from 'node:fs';
 import process from 'node:process';
@@ -10,7 +10,7 @@ const file = new URL(import.meta.url).searchParams.get('file');
 function forward(text) {
   const lines = String(text)
     .split('\n')
-    .filter((line) => line.trim() && !line.startsWith('{"level":"info","event":'));
+    .filter((line) => line.trim());
   const name = process.env.AWS_LAMBDA_FUNCTION_NAME;
   if (lines.length > 0) appendFileSync(file, lines.map((line) => `[${name}] ${line}\n`).join(''));
 }

@@ -77,6 +77,8 @@ beforeAll(async () => {
   // The emulator's CloudFormation ignores this property.
   await recover(true);
   await events.enableRule(await ruleOf('maintain'));
+  // On a busy machine, the emulator can store an invocation's last line only with the next one.
+  await lambda.invoke({ FunctionName: `${STACK}-maintain` });
   await lambda.invoke({ FunctionName: `${STACK}-maintain` });
   await lambda.createFunction({ ...(await copyOf('push')), FunctionName: 'billing', Timeout: 60 });
   await queue.declare();

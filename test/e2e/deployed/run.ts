@@ -83,11 +83,12 @@ async function disableMaintainSchedule(url: string): Promise<void> {
   throw new Error('the stage has no schedule for maintain');
 }
 
-async function deploy({ url }: Emulator): Promise<Stage> {
+async function deploy(emulator: Emulator): Promise<Stage> {
+  const { url } = emulator;
   say('deploys a stage');
   await osls(['deploy', '--param', 'dashboard=true'], url);
   await disableMaintainSchedule(url);
-  return await describeStage(url);
+  return await describeStage(emulator);
 }
 
 async function deployAndTest(emulator: Emulator, second: Emulator | undefined): Promise<number> {

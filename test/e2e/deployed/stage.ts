@@ -2,6 +2,7 @@
 import process from 'node:process';
 import { GetFunctionUrlConfigCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { findStack, ownerOf, STACK, stackOutput } from '../../../scripts/local/deploy.ts';
+import type { Emulator } from '../../../scripts/local/emulator.ts';
 import { type Credentials, createUser } from './account.ts';
 
 export const FUNCTIONS = ['api', 'assist', 'deliver', 'gateway', 'maintain', 'push'] as const;
@@ -9,6 +10,7 @@ export const FUNCTIONS = ['api', 'assist', 'deliver', 'gateway', 'maintain', 'pu
 export interface Stage {
   /** The emulator's URL, for all services. */
   readonly endpoint: string;
+  readonly logFile: string;
   /** Both URLs include the emulator's path prefix. */
   readonly functionUrl: string;
   readonly httpApiUrl: string;
@@ -28,7 +30,7 @@ export function stageOfRun(): Stage {
   return JSON.parse(text);
 }
 
-export async function describeStage(endpoint: string): Promise<Stage> {
+export async function describeStage({ url: endpoint, logFile }: Emulator): Promise<Stage> {
   const owner = ownerOf(endpoint);
   const stack = await findStack(endpoint);
   const output = (name: string) => {
@@ -41,6 +43,7 @@ export async function describeStage(endpoint: string): Promise<Stage> {
   );
   return {
     endpoint,
+    logFile,
     functionUrl: functionUrlOn(endpoint, FunctionUrl),
     httpApiUrl: `${endpoint}/_aws/execute-api/${firstLabel(output('HttpApiUrl'))}`,
     bucket: output('BucketName'),

@@ -15,7 +15,8 @@ import { fullTest } from '../../../support/full-test.ts';
 import { range } from '../../../support/read/read-steps.ts';
 import { runScript } from '../../../support/run-script.ts';
 import { temporaryFolder } from '../../../support/temporary-folder.ts';
-import { deployOwnStage, type LogLine, type OwnStage } from './own-stage.ts';
+import { type LogLine, watchLog } from '../function-log.ts';
+import { deployOwnStage, type OwnStage } from './own-stage.ts';
 import { startSlowProxy } from './slow-proxy.ts';
 
 const PACKED_STREAMS = 3;
@@ -41,7 +42,7 @@ let stage: OwnStage;
 
 beforeAll(async () => {
   emulator = await startEmulator({ auth: true });
-  stage = await deployOwnStage(emulator.url);
+  stage = await deployOwnStage(emulator);
 });
 afterAll(() => emulator?.stop());
 
@@ -103,7 +104,7 @@ async function runUntilCleared(name: string, countLeft: () => Promise<number>): 
   expect(await countLeft()).toBeGreaterThan(0);
   using proxy = await startSlowProxy(stage.endpoint);
   await stage.setVariables(name, { AWS_ENDPOINT_URL: proxy.url });
-  const sinceMs = Date.now();
+  const loggedBy = watchLog(stage.logFile);
   await vi.waitUntil(async () => {
     const { FunctionError, Payload } = await stage.lambda.invoke({
       FunctionName: `${STACK}-${name}`,
@@ -111,10 +112,7 @@ async function runUntilCleared(name: string, countLeft: () => Promise<number>): 
     expect(FunctionError, Payload?.transformToString()).toBeUndefined();
     return (await countLeft()) <= 0;
   }, CLEARED);
-  return {
-    caller: await stage.logged(name, sinceMs),
-    assist: await stage.logged('assist', sinceMs),
-  };
+  return { caller: loggedBy(name), assist: loggedBy('assist') };
 }
 
 async function expectIntact(backlog: Backlog): Promise<void> {

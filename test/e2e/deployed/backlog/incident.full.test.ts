@@ -21,7 +21,7 @@ let client: Client;
 
 beforeAll(async () => {
   emulator = await startEmulator({ auth: true });
-  stage = await deployOwnStage(emulator.url);
+  stage = await deployOwnStage(emulator);
   const fetch = signedFetch({ service: 'lambda', region: REGION, credentials: stage.client });
   client = connect({ url: stage.functionUrl, fetch });
 }, TIMEOUT_MS);

@@ -7,7 +7,7 @@ import { deployOwnStage } from './own-stage.ts';
 test('T8 S13 S25: key-ordered groups lose nothing of a backlog beyond the limit, which then goes', async () => {
   const emulator = await startEmulator({ auth: true });
   onTestFinished(() => emulator.stop());
-  const stage = await deployOwnStage(emulator.url);
+  const stage = await deployOwnStage(emulator);
   const schedules = ['maintain', 'deliver'].map((name) =>
     repeat(() => stage.lambda.invoke({ FunctionName: `${STACK}-${name}` })),
   );

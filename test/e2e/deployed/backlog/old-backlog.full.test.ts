@@ -49,7 +49,7 @@ async function serveHandler(group) {
 test('T29 LR29: each event is handled or dead-lettered once, and then its segment goes', async () => {
   const emulator = await startEmulator({ auth: true });
   onTestFinished(() => emulator.stop());
-  const stage = await deployOwnStage(emulator.url);
+  const stage = await deployOwnStage(emulator);
   const fetch = signedFetch({ region: REGION, credentials: stage.client });
   const varve = connect({ url: stage.functionUrl, fetch, onWarning() {} });
   const stream = varve.stream('flights');

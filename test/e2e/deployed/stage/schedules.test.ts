@@ -12,26 +12,21 @@ import { batchOf, streamName } from '../../../support/batches.ts';
 import { createStream, readTexts, STREAM } from '../../../support/publish/publish-steps.ts';
 import { range } from '../../../support/read/read-steps.ts';
 import { openBucket } from '../bucket.ts';
+import { watchLog } from '../function-log.ts';
 import { stageOfRun } from '../stage.ts';
 import { functionUrlApi } from '../stage-api.ts';
 
-const { endpoint, bucket, table } = stageOfRun();
+const { endpoint, logFile, bucket, table } = stageOfRun();
 const LATE_MS = 3 * 3_600_000;
 const BACKLOG_MS_MAX = 900_000;
 
 async function invoke(name: 'deliver' | 'maintain') {
   const lambda = new LambdaClient(ownerOf(endpoint));
-  const { FunctionError, LogResult = '' } = await lambda.send(
-    new InvokeCommand({ FunctionName: `${STACK}-${name}`, LogType: 'Tail', Payload: '{}' }),
+  const loggedBy = watchLog(logFile);
+  const { FunctionError } = await lambda.send(
+    new InvokeCommand({ FunctionName: `${STACK}-${name}`, Payload: '{}' }),
   );
-  const lines = Buffer.from(LogResult, 'base64').toString().split('\n');
-  return { error: FunctionError, lines: lines.flatMap(fieldsOf) };
-}
-
-/** Skips the runtime's own log lines. */
-function fieldsOf(line: string): readonly Record<string, unknown>[] {
-  const start = line.indexOf('{"level"');
-  return start < 0 ? [] : [JSON.parse(line.slice(start))];
+  return { error: FunctionError, lines: loggedBy(name) };
 }
 
 /** Opens the stage's store with a clock three hours behind, so that the work it schedules is already due. */
