@@ -68,7 +68,9 @@ function planPage(view: QueueView, page: IndexPage): PlannedIndex {
     if (expiryOf(view, message) > nowMs) return 'alive';
     return hasOffset(held, message.offset) ? 'overdue' : 'expired';
   });
-  const added = first < queue.indexed ? 0 : bytesOf(messages);
+  // This process can have a message in its cache that another has found lost.
+  const counted = messages.filter(({ offset }) => !hasOffset(queue.uncounted, offset));
+  const added = first < queue.indexed ? 0 : bytesOf(counted);
   const [before, after] = skipped;
   const dueMs = Math.min(
     ...alive.map((message) => expiryOf(view, message)),

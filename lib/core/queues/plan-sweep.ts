@@ -189,11 +189,16 @@ function withdrawOffers(view: QueueView): GroupChange | undefined {
 /** Finding the size of held messages takes a read, so they count until the queue seems to be over its limit. */
 function uncountedRuns(view: QueueView): OffsetRuns {
   const { rules, queue } = view;
-  // During a recount, this can include lost messages that are not indexed yet.
-  const kept = queue.uncounted.length === 0 ? [] : common(queue.uncounted, heldRuns(view));
   if (rules.sparesConsumers && queue.bytes > (rules.maxBytes ?? Number.POSITIVE_INFINITY))
-    return unionOf(kept, belowOffset(heldRuns(view), queue.indexed));
-  return kept;
+    return sparedRuns(view);
+  return queue.uncounted.length === 0 ? [] : common(queue.uncounted, heldRuns(view));
+}
+
+/** The held messages that the queue's bytes may leave out. During a recount, lost ones need not be indexed yet. */
+export function sparedRuns(view: QueueView): OffsetRuns {
+  const { indexed, uncounted } = view.queue;
+  const held = heldRuns(view);
+  return unionOf(common(uncounted, held), belowOffset(held, indexed));
 }
 
 /** Under one TTL, fresh messages expire after the indexed ones, and the check for those will index them. */

@@ -66,7 +66,7 @@ export interface QueueState {
   readonly overdue: OffsetRuns;
   /** Unclaimed messages that arrived while a consumer had credit for them. */
   readonly offered: OffsetRuns;
-  /** Messages that were taken out of `bytes` because they were leased or offered. */
+  /** Messages that `bytes` leaves out because they were leased or offered. Only lost ones can be unindexed. */
   readonly uncounted: OffsetRuns;
   /** The last use, or 0 if the queue does not expire. */
   readonly usedMs: number;

@@ -1,15 +1,16 @@
 /** How far the stream of a queue that rejects publishes may grow (SPEC Q5, Q13). */
 
-import { belowOffset, runOf, without } from '../../core/groups/offset-runs.ts';
+import { runOf, without } from '../../core/groups/offset-runs.ts';
 import type { Capacity } from '../../core/log/append.ts';
 import type { StreamName } from '../../core/log/ids.ts';
-import { heldRuns, lengthOf, spareCredit } from '../../core/queues/plan-sweep.ts';
-import type { Batch, LogStore } from '../../ports/log-store.ts';
+import { lengthOf, spareCredit, sparedRuns } from '../../core/queues/plan-sweep.ts';
+import type { Batch } from '../../ports/log-store.ts';
 import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
+import { retryGroupUpdate } from '../groups/save-change.ts';
 import { decodeBatch } from '../shared/record-headers.ts';
-import { type QueueSnapshot, readSize } from './queued-messages.ts';
-import { sweepQueue } from './sweep-queue.ts';
+import { measure, planUncounted, readSize } from './queued-messages.ts';
+import { loadQueue, saveQueueChange, sweepQueue } from './sweep-queue.ts';
 
 /** Removals only grow, so a capacity computed from any earlier snapshot never exceeds the limits. */
 export async function capacityOf(
@@ -26,14 +27,25 @@ export async function capacityOf(
   if (maxBytes === null) return { next, bytes: Number.MAX_SAFE_INTEGER };
   const unindexed = runOf(view.queue.indexed, loaded.stream.next);
   const free = maxBytes - view.queue.bytes - (await readSize(components.log, snapshot, unindexed));
-  const room = sparesConsumers
-    ? await logicalRoom(components.log, snapshot, { batch, free, credit })
-    : free;
-  return { next, bytes: loaded.stream.bytes + room };
+  if (!sparesConsumers) return { next, bytes: loaded.stream.bytes + free };
+  const held = batch.bytes > free ? without(sparedRuns(view), view.queue.uncounted) : [];
+  const { size, lost } = await measure(components.log, snapshot, held);
+  if (lost.length === 0)
+    return { next, bytes: loaded.stream.bytes + logicalRoom(batch, { free: free + size, credit }) };
+  await uncountHeld(components, name);
+  return await capacityOf(components, name, batch);
+}
+
+/** Starts a recount if a held message is lost, because nothing else can tell how much room it takes. */
+async function uncountHeld(components: Components, name: StreamName): Promise<void> {
+  await retryGroupUpdate(components, async () => {
+    const snapshot = await loadQueue(components, name);
+    const change = await planUncounted(components.log, snapshot, sparedRuns(snapshot.view));
+    return (await saveQueueChange(components, snapshot, change)) || undefined;
+  });
 }
 
 interface Room {
-  readonly batch: Batch;
   /** In body bytes. */
   readonly free: number;
   /** This many leading messages go straight to consumers. */
@@ -41,15 +53,8 @@ interface Room {
 }
 
 /** The stream counts logical bytes, so this adds what the limit ignores of the messages that fit. */
-async function logicalRoom(
-  log: LogStore,
-  snapshot: QueueSnapshot,
-  { batch, free, credit }: Room,
-): Promise<number> {
-  const { queue } = snapshot.view;
-  const held = without(belowOffset(heldRuns(snapshot.view), queue.indexed), queue.uncounted);
-  const released = batch.bytes > free ? await readSize(log, snapshot, held) : 0;
-  let left = Math.max(free + released, 0);
+function logicalRoom(batch: Batch, { free, credit }: Room): number {
+  let left = Math.max(free, 0);
   let fitting = 0;
   for (const [index, record] of decodeBatch(batch).entries()) {
     const counted = index < credit ? 0 : record.body.length;

@@ -163,7 +163,7 @@ export async function readSize(
   return (await measure(log, snapshot, runs)).size;
 }
 
-async function measure(
+export async function measure(
   log: LogStore,
   { loaded, view }: QueueSnapshot,
   runs: OffsetRuns,
@@ -204,8 +204,9 @@ export async function planUncounted(
   snapshot: QueueSnapshot,
   runs: OffsetRuns,
 ): Promise<GroupChange> {
-  const { bytes, uncounted } = snapshot.view.queue;
-  const returned = await readSize(log, snapshot, without(uncounted, runs));
+  const { indexed, bytes, uncounted } = snapshot.view.queue;
+  // The index counts those that it has not reached yet.
+  const returned = await readSize(log, snapshot, belowOffset(without(uncounted, runs), indexed));
   const taken = await measure(log, snapshot, without(runs, uncounted));
   if (taken.lost.length > 0) {
     // All lost messages among them stay marked, or each recount would cause another.

@@ -1,7 +1,8 @@
 /** A message that storage has lost must not go on counting towards a queue's `max_length_bytes`. */
 import { describe, expect, onTestFinished } from 'vitest';
-import { LostMessages } from '../../../lib/ports/store-error.ts';
+import { LostMessages, unavailableError } from '../../../lib/ports/store-error.ts';
 import { updateDefinition } from '../../../lib/services/queues/queue-catalog.ts';
+import { loadQueue } from '../../../lib/services/queues/sweep-queue.ts';
 import { createApi } from '../../support/api.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { newQueue, textsIn, urgent } from '../../support/queues/queue-steps.ts';
@@ -11,15 +12,22 @@ const small = (letters: string) => [...letters].map((letter) => letter.repeat(10
 describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
   const test = groupTest(store);
 
-  /** `lose` takes the first `count` messages from the store. */
+  /** `lose` takes the first `count` messages from the store. `stopInRecount` fails the first read of a recount. */
   async function openEmpty(settings = {}) {
     let lostEnd = 0;
+    let stopsInRecount = false;
+    const isRecounting = async () =>
+      (await loadQueue(api.components, 'q')).view.queue.indexed === 0;
     const wrapLog = (log) => ({
       ...log,
-      readChunks: (range) =>
-        range.from < lostEnd
-          ? Promise.reject(new LostMessages('the test', { start: 0, end: lostEnd }))
-          : log.readChunks(range),
+      async readChunks(range) {
+        if (stopsInRecount && (await isRecounting())) {
+          stopsInRecount = false;
+          throw unavailableError('the test');
+        }
+        if (range.from < lostEnd) throw new LostMessages('the test', { start: 0, end: lostEnd });
+        return await log.readChunks(range);
+      },
     });
     const api = createApi({ store, wrapLog });
     onTestFinished(() => api.close());
@@ -27,7 +35,10 @@ describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
     const lose = (count = 1) => {
       lostEnd = count;
     };
-    return { ...queue, api, lose };
+    const stopInRecount = () => {
+      stopsInRecount = true;
+    };
+    return { ...queue, api, lose, isRecounting, stopInRecount };
   }
 
   /** Has a message of 60 bytes, and then three of 10. */
@@ -79,6 +90,49 @@ describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
     expect(await queue.texts()).toEqual(small('bcdefghijk'));
     await queue.post('ack', { claim });
     expect(await queue.texts()).toEqual(small('bcdefghijk'));
+  });
+
+  /** The message of 60 bytes is in flight. One instance has found it lost, and the next still has it in its cache. */
+  async function openInRecount() {
+    const queue = await openLosing({ limits_apply_to: 'waiting' });
+    const { claim } = await queue.receive({ max: 1 });
+    queue.lose();
+    queue.stopInRecount();
+    await queue.publish(...small('de'));
+    expect(await queue.isRecounting()).toBe(true);
+    queue.lose(0);
+    return { ...queue, claim };
+  }
+
+  test('Q11 Q13: does not count a lost message in flight that another instance can read', async () => {
+    const queue = await openInRecount();
+    await queue.describe();
+    await queue.post('ack', { claim: queue.claim });
+    await queue.publish(...small('fghij'));
+
+    expect(await queue.texts()).toEqual(small('abcdefghij'));
+  });
+
+  test('Q11 Q13: counts such a message once if it returns during the recount', async () => {
+    const queue = await openInRecount();
+    await queue.post('nack', { claim: queue.claim, requeue: true });
+    await queue.describe();
+
+    // With its 60 bytes, the queue is over its limit by 10.
+    expect(await queue.texts()).toEqual(small('abcde'));
+    await queue.publish(...small('fghij'));
+    expect(await queue.texts()).toEqual(small('abcdefghij'));
+  });
+
+  test('Q5 Q11 Q13: rejects no publish for a lost message in flight', async () => {
+    const queue = await openLosing({ limits_apply_to: 'waiting', overflow: 'reject-publish' });
+    await queue.receive({ max: 1 });
+    queue.lose();
+    await queue.publish(...small('de'));
+    await queue.publish(...small('fghij'));
+
+    expect(await queue.texts()).toEqual(small('abcdefghij'));
+    expect((await queue.call('messages', { messages: [{ text: 'k' }] })).status).toBe(409);
   });
 
   test('Q11 Q13: does not expire the messages that it has offered to a consumer', async () => {
