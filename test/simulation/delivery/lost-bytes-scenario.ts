@@ -1,6 +1,6 @@
 /** The bucket loses messages of a queue that limits its bytes, and that may spare those for which a consumer has credit. */
 import type { Scenario } from '../scenarios/scenario.ts';
-import { publish, schedule, take, work } from './clients.ts';
+import { describe, hold, publish, schedule, send, settleHeld, take, work } from './clients.ts';
 import { COMMON, queue, somePriorities, stateCapacity } from './delivery-scenarios.ts';
 import type { DeliveryStage } from './delivery-stage.ts';
 import { loseObject } from './removals.ts';
@@ -20,6 +20,30 @@ export const LOST_BYTES_SCENARIO: Scenario<DeliveryStage> = {
     { work: loseObject, clients: 1, rounds: 4 },
     { work: work(['ack', 'requeue', 'deadLetter', 'unsent'], ['a']), clients: 2, rounds: 5 },
     { work: take, clients: 1, rounds: 3 },
+    { work: schedule, clients: 1, rounds: 4 },
+  ],
+};
+
+/** The publishes that follow bring the queue over its limit while it has lost a message in flight. */
+async function loseHeld(stage: DeliveryStage): Promise<void> {
+  await send(stage, [{}, {}]);
+  await hold(stage);
+  await loseObject(stage);
+  await send(stage, [{}, {}]);
+  await send(stage, [{}]);
+  await settleHeld(['ack', 'requeue'])(stage);
+}
+
+export const LOST_HELD_BYTES_SCENARIO: Scenario<DeliveryStage> = {
+  name: 'losing-held-bytes',
+  ...COMMON,
+  ...queue((chance) => ({
+    max_length_bytes: 5 + chance.below(6),
+    limits_apply_to: 'waiting',
+  })),
+  cast: [
+    { work: loseHeld, clients: 1, rounds: 3 },
+    { work: describe, clients: 2, rounds: 10 },
     { work: schedule, clients: 1, rounds: 4 },
   ],
 };

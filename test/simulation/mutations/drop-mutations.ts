@@ -252,6 +252,32 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'lost-bytes-counted-from-cache',
+    what: 'counts a message in flight that another process has found lost',
+    scenario: 'losing-held-bytes',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/core/queues/plan-index.ts',
+        find: '0 : bytesOf(counted)',
+        replace: '0 : bytesOf(messages)',
+      },
+    ],
+  },
+  {
+    name: 'lost-bytes-counted-twice',
+    what: 'counts a lost message when it returns, and again when the index reaches it',
+    scenario: 'losing-held-bytes',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/services/queues/queued-messages.ts',
+        find: 'belowOffset(without(uncounted, runs), indexed)',
+        replace: 'without(uncounted, runs)',
+      },
+    ],
+  },
+  {
     name: 'lost-drop-unchecked',
     what: 'schedules no check after dropping a lost message from a queue',
     scenario: 'losing-bytes',
