@@ -3,13 +3,16 @@ import { type DeliveryRow, isLineRow, runsOfRows } from '../groups/delivery-row.
 import { fitsOneWrite, type GroupChange } from '../groups/group-change.ts';
 import {
   common,
+  countOf,
   hasOffset,
   type OffsetRuns,
   runOf,
   runsOf,
+  takeLowest,
   unionOf,
   without,
 } from '../groups/offset-runs.ts';
+import { withDrop } from '../groups/plan-drops.ts';
 import { arrivalMs } from './arrivals.ts';
 import { heldRuns, planRemoval, type QueueView, withQueueState } from './plan-sweep.ts';
 import { ROWS_MAX, waitingRow } from './queue-order.ts';
@@ -27,8 +30,10 @@ export interface MessageAttributes {
 export interface IndexPage {
   readonly first: number;
   readonly end: number;
-  /** Every waiting or leased message in [first, end), ascending. */
+  /** Every waiting or leased message in [first, end) that could be read, ascending. */
   readonly messages: readonly MessageAttributes[];
+  /** Lost messages whose expiry may have passed, and that would keep room from others. */
+  readonly lost: OffsetRuns;
   readonly parked: readonly DeliveryRow[];
   /** The neighbouring ranges that needed no reading. */
   readonly skipped: readonly [before: ExpiryRange, after?: ExpiryRange];
@@ -43,12 +48,27 @@ const EXPIRY_RANGES_MAX = 24;
 
 /** Covers as much of the page as fits in one write. Returns the messages that remain in that part. */
 export function planIndex(view: QueueView, page: IndexPage): PlannedIndex {
+  const waiting = without(page.lost, heldRuns(view));
+  if (waiting.length > 0)
+    return { change: planLostDrop(view, waiting, page.parked), end: page.first, messages: [] };
   const planned = planPage(view, page);
   const half = Math.ceil(page.messages.length / 2);
   const end = page.messages[half]?.offset;
   if (end === undefined || fitsOneWrite(planned.change)) return planned;
   const messages = page.messages.slice(0, half);
   return planIndex(view, { ...page, end, messages, skipped: [page.skipped[0]] });
+}
+
+/** Drops as many as fit in one write. Their range stays due. */
+function planLostDrop(
+  view: QueueView,
+  runs: OffsetRuns,
+  parked: readonly DeliveryRow[],
+): GroupChange {
+  const change = withDrop(view, planRemoval(view, { runs, parked }), { runs });
+  const count = countOf(runs);
+  if (count === 1 || fitsOneWrite(change)) return change;
+  return planLostDrop(view, takeLowest(runs, Math.ceil(count / 2)), parked);
 }
 
 export function expiryOf(view: QueueView, message: MessageAttributes): number {
@@ -58,7 +78,7 @@ export function expiryOf(view: QueueView, message: MessageAttributes): number {
 
 function planPage(view: QueueView, page: IndexPage): PlannedIndex {
   const { rules, queue, nowMs } = view;
-  const { first, end, messages, parked, skipped } = page;
+  const { first, end, messages, lost, parked, skipped } = page;
   const held = heldRuns(view);
   const {
     alive = [],
@@ -82,7 +102,7 @@ function planPage(view: QueueView, page: IndexPage): PlannedIndex {
     indexed: Math.max(queue.indexed, end),
     bytes: rules.maxBytes === null ? 0 : queue.bytes + added - bytesOf(expired),
     expiries: withRange(queue.expiries, range, nowMs),
-    overdue: unionOf(without(queue.overdue, runOf(first, end)), offsetsIn(overdue)),
+    overdue: unionOf(without(queue.overdue, runOf(first, end)), offsetsIn(overdue), lost),
   };
   const sorted = rules.maxPriority === 0 ? [] : rowsByPriority(view, [...alive, ...overdue]);
   const runs = offsetsIn(expired);

@@ -194,7 +194,7 @@ function uncountedRuns(view: QueueView): OffsetRuns {
   return queue.uncounted.length === 0 ? [] : common(queue.uncounted, heldRuns(view));
 }
 
-/** The held messages that the queue's bytes may leave out. During a recount, lost ones need not be indexed yet. */
+/** The held messages that the queue's bytes may leave out. */
 export function sparedRuns(view: QueueView): OffsetRuns {
   const { indexed, uncounted } = view.queue;
   const held = heldRuns(view);

@@ -66,7 +66,7 @@ export interface QueueState {
   readonly overdue: OffsetRuns;
   /** Unclaimed messages that arrived while a consumer had credit for them. */
   readonly offered: OffsetRuns;
-  /** Messages that `bytes` leaves out because they were leased or offered. Only lost ones can be unindexed. */
+  /** Messages that `bytes` leaves out because they were leased or offered. During a recount, they need not be indexed. */
   readonly uncounted: OffsetRuns;
   /** The last use, or 0 if the queue does not expire. */
   readonly usedMs: number;

@@ -13,8 +13,10 @@ import {
   fromOffset,
   type OffsetRuns,
   runOf,
+  runsOf,
   takeLowest,
   unionOfAll,
+  without,
 } from '../../core/groups/offset-runs.ts';
 import { PARKED_PAGE } from '../../core/groups/parked-page.ts';
 import { offset } from '../../core/log/ids.ts';
@@ -27,6 +29,7 @@ import {
   planUniformExpiry,
 } from '../../core/queues/plan-index.ts';
 import { type IndexTask, leasedRuns, withOffers } from '../../core/queues/plan-sweep.ts';
+import { isBounded } from '../../core/queues/queue-state.ts';
 import { memoizeBytes } from '../../wire/bytes.ts';
 import type { Components } from '../components.ts';
 import { timeOf } from '../groups/describe-group.ts';
@@ -66,7 +69,8 @@ export async function planIndexStep(
   if (uniform) return { change: uniform };
   const page = { ...listed, ...(await readPage(components, snapshot, listed)) };
   const after = leadingNotDue(hints, { first: page.end, end: task.end }, nowMs);
-  const { change, end, messages } = planIndex(view, { ...page, skipped: [before, after] });
+  const lost = task.cause !== 'fresh' && isBounded(view.rules) ? unreadOf(page) : [];
+  const { change, end, messages } = planIndex(view, { ...page, lost, skipped: [before, after] });
   const saved = () => {
     const retained = (expiryHints.get(key) ?? []).filter((hint) => hint.end > view.first);
     const remaining = messages.map((one) => ({ offset: one.offset, dueMs: expiryOf(view, one) }));
@@ -84,6 +88,15 @@ interface Listed {
   /** The waiting and leased messages in [first, end). */
   readonly remaining: OffsetRuns;
   readonly parked: readonly DeliveryRow[];
+}
+
+interface Page {
+  readonly end: number;
+  readonly messages: readonly MessageAttributes[];
+}
+
+function unreadOf({ remaining, end, messages }: Listed & Page): OffsetRuns {
+  return without(belowOffset(remaining, end), runsOf(messages.map((message) => message.offset)));
 }
 
 async function listRemaining(
@@ -150,7 +163,7 @@ async function readPage(
   components: Components,
   { loaded, view }: QueueSnapshot,
   { remaining, end }: Listed,
-): Promise<{ readonly end: number; readonly messages: readonly MessageAttributes[] }> {
+): Promise<Page> {
   const runs = takeLowest(remaining, STEP_MESSAGES_MAX);
   const isOver = stepTimer(components);
   const messages: MessageAttributes[] = [];

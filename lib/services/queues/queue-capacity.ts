@@ -1,16 +1,16 @@
 /** How far the stream of a queue that rejects publishes may grow (SPEC Q5, Q13). */
 
-import { runOf, without } from '../../core/groups/offset-runs.ts';
+import { type OffsetRuns, runOf, unionOf, without } from '../../core/groups/offset-runs.ts';
 import type { Capacity } from '../../core/log/append.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { lengthOf, spareCredit, sparedRuns } from '../../core/queues/plan-sweep.ts';
+import { RECOUNT } from '../../core/queues/queue-state.ts';
 import type { Batch } from '../../ports/log-store.ts';
 import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
-import { retryGroupUpdate } from '../groups/save-change.ts';
 import { decodeBatch } from '../shared/record-headers.ts';
-import { measure, planUncounted, readSize } from './queued-messages.ts';
-import { loadQueue, saveQueueChange, sweepQueue } from './sweep-queue.ts';
+import { measure, readSize } from './queued-messages.ts';
+import { sweepQueue, updateQueueState } from './sweep-queue.ts';
 
 /** Removals only grow, so a capacity computed from any earlier snapshot never exceeds the limits. */
 export async function capacityOf(
@@ -32,16 +32,19 @@ export async function capacityOf(
   const { size, lost } = await measure(components.log, snapshot, held);
   if (lost.length === 0)
     return { next, bytes: loaded.stream.bytes + logicalRoom(batch, { free: free + size, credit }) };
-  await uncountHeld(components, name);
+  await recountWithout(components, name, lost);
   return await capacityOf(components, name, batch);
 }
 
-/** Starts a recount if a held message is lost, because nothing else can tell how much room it takes. */
-async function uncountHeld(components: Components, name: StreamName): Promise<void> {
-  await retryGroupUpdate(components, async () => {
-    const snapshot = await loadQueue(components, name);
-    const change = await planUncounted(components.log, snapshot, sparedRuns(snapshot.view));
-    return (await saveQueueChange(components, snapshot, change)) || undefined;
+/** The size of a lost message is unknown, so only a recount can free its room. */
+async function recountWithout(
+  components: Components,
+  name: StreamName,
+  lost: OffsetRuns,
+): Promise<void> {
+  await updateQueueState(components, name, ({ queue }) => {
+    if (without(lost, queue.uncounted).length === 0) return undefined;
+    return { ...RECOUNT, uncounted: unionOf(queue.uncounted, lost) };
   });
 }
 

@@ -208,11 +208,8 @@ export async function planUncounted(
   // The index counts those that it has not reached yet.
   const returned = await readSize(log, snapshot, belowOffset(without(uncounted, runs), indexed));
   const taken = await measure(log, snapshot, without(runs, uncounted));
-  if (taken.lost.length > 0) {
-    // All lost messages among them stay marked, or each recount would cause another.
-    const { lost } = await measure(log, snapshot, runs);
-    return withQueueState(snapshot.view, { ...RECOUNT, uncounted: lost });
-  }
+  // The marks stay, or each recount would cause another.
+  if (taken.lost.length > 0) return withQueueState(snapshot.view, { ...RECOUNT, uncounted: runs });
   return withQueueState(snapshot.view, { bytes: bytes + returned - taken.size, uncounted: runs });
 }
 

@@ -5,16 +5,16 @@ import { updateDefinition } from '../../../lib/services/queues/queue-catalog.ts'
 import { loadQueue } from '../../../lib/services/queues/sweep-queue.ts';
 import { createApi } from '../../support/api.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
-import { newQueue, textsIn, urgent } from '../../support/queues/queue-steps.ts';
+import { elapse, expiring, newQueue, textsIn, urgent } from '../../support/queues/queue-steps.ts';
 
 const small = (letters: string) => [...letters].map((letter) => letter.repeat(10));
 
 describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
   const test = groupTest(store);
 
-  /** `lose` takes the first `count` messages from the store. `stopInRecount` fails the first read of a recount. */
+  /** `lose` takes `count` messages from the store. `stopInRecount` fails the first read of a recount. */
   async function openEmpty(settings = {}) {
-    let lostEnd = 0;
+    let lost = { start: 0, end: 0 };
     let stopsInRecount = false;
     const isRecounting = async () =>
       (await loadQueue(api.components, 'q')).view.queue.indexed === 0;
@@ -25,15 +25,16 @@ describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
           stopsInRecount = false;
           throw unavailableError('the test');
         }
-        if (range.from < lostEnd) throw new LostMessages('the test', { start: 0, end: lostEnd });
-        return await log.readChunks(range);
+        if (range.from >= lost.end) return await log.readChunks(range);
+        if (range.from >= lost.start) throw new LostMessages('the test', lost);
+        return await log.readChunks({ ...range, end: Math.min(range.end, lost.start) });
       },
     });
     const api = createApi({ store, wrapLog });
     onTestFinished(() => api.close());
     const queue = await newQueue(api, 'q', { max_length_bytes: 100, ...settings });
-    const lose = (count = 1) => {
-      lostEnd = count;
+    const lose = (count = 1, start = 0) => {
+      lost = { start, end: start + count };
     };
     const stopInRecount = () => {
       stopsInRecount = true;
@@ -133,6 +134,53 @@ describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
 
     expect(await queue.texts()).toEqual(small('abcdefghij'));
     expect((await queue.call('messages', { messages: [{ text: 'k' }] })).status).toBe(409);
+  });
+
+  test('Q11 Q13: counts again once per lost message, if instances have lost different ones', async () => {
+    const queue = await openLosing({ limits_apply_to: 'waiting', overflow: 'reject-publish' });
+    await queue.receive({ max: 1 });
+    await queue.publish('y'.repeat(20));
+    await queue.receive({ max: 4 });
+    const tooLarge = { messages: [{ text: 'z'.repeat(101) }] };
+    for (const start of [0, 4]) {
+      queue.lose(1, start);
+      expect((await queue.call('messages', tooLarge)).status).toBe(409);
+    }
+
+    queue.lose(1, 0);
+    queue.stopInRecount();
+    expect((await queue.call('messages', tooLarge)).status).toBe(409);
+  });
+
+  describe.each([{}, { max_length_bytes: null, max_length: 2 }])('with %j', (limit) => {
+    async function openExpiring() {
+      const queue = await openEmpty({ ...limit, lease: '1h' });
+      await queue.publish('a'.repeat(30));
+      await queue.publish(expiring('x'.repeat(40), 1_000));
+      await queue.describe();
+      return queue;
+    }
+
+    test('Q5 Q6 Q11: drops no message for a lost one that was due to expire', async () => {
+      const queue = await openExpiring();
+      queue.lose(1, 1);
+      await elapse(queue.api, 2_000);
+      await queue.publish('b'.repeat(20));
+
+      expect(await queue.describe()).toMatchObject({ depth: 2, dropped: 1 });
+      expect(await queue.texts()).toEqual(['a'.repeat(30), 'b'.repeat(20)]);
+    });
+
+    test('Q5 Q6 Q11: nor for one that was in flight then, once it has returned', async () => {
+      const queue = await openExpiring();
+      const { claim } = await queue.receive({ max: 2 });
+      queue.lose(1, 1);
+      await elapse(queue.api, 2_000);
+      await queue.post('nack', { claim, requeue: true });
+      await queue.publish('b'.repeat(20));
+
+      expect(await queue.texts()).toEqual(['a'.repeat(30), 'b'.repeat(20)]);
+    });
   });
 
   test('Q11 Q13: does not expire the messages that it has offered to a consumer', async () => {

@@ -85,7 +85,13 @@ test('Q5: an expiry frees the bytes of its messages, and counts no others again'
     expirationMs: Number.POSITIVE_INFINITY,
   }));
   const whole = { first: 0, end: 5, dueMs: NOW_MS };
-  const { change } = planIndex(view, { ...whole, messages, parked: [], skipped: [whole] });
+  const { change } = planIndex(view, {
+    ...whole,
+    messages,
+    lost: [],
+    parked: [],
+    skipped: [whole],
+  });
   expect(change.structure.queue.bytes).toBe(30);
   expect(planUniformExpiry(view, { range: whole, late: runOf(0, 2), parked: [] })).toBeUndefined();
 });
@@ -121,7 +127,13 @@ test('Q5: a page that needs several writes counts only the bytes of those indexe
     expirationMs: 1,
   }));
   const whole = { first: 0, end: 200, dueMs: NOW_MS };
-  const { change, end } = planIndex(view, { ...whole, messages, parked: [], skipped: [whole] });
+  const { change, end } = planIndex(view, {
+    ...whole,
+    messages,
+    lost: [],
+    parked: [],
+    skipped: [whole],
+  });
   expect(end).toBeLessThan(100);
   expect(change.structure.queue).toMatchObject({ indexed: end, bytes: end });
 });
