@@ -1,6 +1,16 @@
 /** The bucket loses messages of a queue that limits its bytes, and that may spare those for which a consumer has credit. */
 import type { Scenario } from '../scenarios/scenario.ts';
-import { describe, hold, publish, schedule, send, settleHeld, take, work } from './clients.ts';
+import {
+  describe,
+  hold,
+  publish,
+  schedule,
+  scheduleLater,
+  send,
+  settleHeld,
+  take,
+  work,
+} from './clients.ts';
 import { COMMON, queue, somePriorities, stateCapacity } from './delivery-scenarios.ts';
 import type { DeliveryStage } from './delivery-stage.ts';
 import { loseObject } from './removals.ts';
@@ -46,4 +56,19 @@ export const LOST_HELD_BYTES_SCENARIO: Scenario<DeliveryStage> = {
     { work: describe, clients: 2, rounds: 10 },
     { work: schedule, clients: 1, rounds: 4 },
   ],
+};
+
+/** No settlement follows the receive, so only the drop can schedule the check that reclaims the storage. */
+async function loseOnlyMessage(stage: DeliveryStage): Promise<void> {
+  await send(stage, [{}]);
+  await loseObject(stage);
+  await scheduleLater(stage);
+  await hold(stage);
+}
+
+export const LOST_LAST_SCENARIO: Scenario<DeliveryStage> = {
+  name: 'losing-last',
+  ...COMMON,
+  ...queue((chance) => (chance.percent(50) ? { max_length_bytes: 100 } : {})),
+  cast: [{ work: loseOnlyMessage, clients: 1, rounds: 3 }],
 };

@@ -7,7 +7,11 @@ import { FAN_OUT_SCENARIO } from '../delivery/fan-out-scenario.ts';
 import { FORWARDING_SCENARIOS } from '../delivery/forwarding-scenarios.ts';
 import { HOLD_SCENARIOS } from '../delivery/hold-scenarios.ts';
 import { LONE_MESSAGE_SCENARIO } from '../delivery/lone-message-scenario.ts';
-import { LOST_BYTES_SCENARIO, LOST_HELD_BYTES_SCENARIO } from '../delivery/lost-bytes-scenario.ts';
+import {
+  LOST_BYTES_SCENARIO,
+  LOST_HELD_BYTES_SCENARIO,
+  LOST_LAST_SCENARIO,
+} from '../delivery/lost-bytes-scenario.ts';
 import { PARTITION_CRASH_SCENARIO } from '../delivery/partition-crash-scenario.ts';
 import { POSTPONING_SCENARIO } from '../delivery/postponing-scenario.ts';
 import { RATE_SCENARIOS } from '../delivery/rate-scenarios.ts';
@@ -242,6 +246,7 @@ export const SCENARIOS: readonly Scenario[] = [
   LONE_MESSAGE_SCENARIO,
   LOST_BYTES_SCENARIO,
   LOST_HELD_BYTES_SCENARIO,
+  LOST_LAST_SCENARIO,
   ...RETURN_SCENARIOS,
   REDRIVE_SCENARIO,
   ...RETRY_SCENARIOS,
