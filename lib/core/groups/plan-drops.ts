@@ -74,9 +74,10 @@ export function withDrop(
   };
 }
 
-/** The sizes of these messages are unknown, so the queue counts its bytes again. */
+/** The sizes of these messages are unknown, so a queue that has counted them counts its bytes again. */
 function withoutDropped(queue: QueueState, runs: OffsetRuns): QueueState {
-  return { ...queue, ...(queue.bytes > 0 && RECOUNT), offered: without(queue.offered, runs) };
+  const wasCounted = queue.bytes > 0 && belowOffset(runs, queue.indexed).length > 0;
+  return { ...queue, ...(wasCounted && RECOUNT), offered: without(queue.offered, runs) };
 }
 
 /** {@link withDrop} for the gap that a read of these messages ran into. */

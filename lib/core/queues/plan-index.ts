@@ -2,8 +2,10 @@
 import { type DeliveryRow, isLineRow, runsOfRows } from '../groups/delivery-row.ts';
 import { fitsOneWrite, type GroupChange } from '../groups/group-change.ts';
 import {
+  belowOffset,
   common,
   countOf,
+  firstOf,
   hasOffset,
   type OffsetRuns,
   runOf,
@@ -48,18 +50,26 @@ const EXPIRY_RANGES_MAX = 24;
 
 /** Covers as much of the page as fits in one write. Returns the messages that remain in that part. */
 export function planIndex(view: QueueView, page: IndexPage): PlannedIndex {
-  const waiting = without(page.lost, heldRuns(view));
-  if (waiting.length > 0)
-    return { change: planLostDrop(view, waiting, page.parked), end: page.first, messages: [] };
+  const lost = without(page.lost, heldRuns(view));
+  // A removal must not pass messages that still need their priority or an offer.
+  const nextUnindexed = page.messages.find(({ offset }) => offset >= view.queue.indexed);
+  const dropped = belowOffset(lost, nextUnindexed?.offset ?? page.end);
+  if (dropped.length > 0)
+    return { change: planLostDrop(view, dropped, page.parked), end: page.first, messages: [] };
+  const firstLost = firstOf(lost);
+  if (firstLost !== undefined) return planIndex(view, pageBelow(page, firstLost));
   const planned = planPage(view, page);
-  const half = Math.ceil(page.messages.length / 2);
-  const end = page.messages[half]?.offset;
+  const end = page.messages[Math.ceil(page.messages.length / 2)]?.offset;
   if (end === undefined || fitsOneWrite(planned.change)) return planned;
-  const messages = page.messages.slice(0, half);
-  return planIndex(view, { ...page, end, messages, skipped: [page.skipped[0]] });
+  return planIndex(view, pageBelow(page, end));
 }
 
-/** Drops as many as fit in one write. Their range stays due. */
+function pageBelow(page: IndexPage, end: number): IndexPage {
+  const messages = page.messages.filter(({ offset }) => offset < end);
+  return { ...page, end, messages, lost: belowOffset(page.lost, end), skipped: [page.skipped[0]] };
+}
+
+/** Drops as many as fit in one write. The next step reads the rest of the page again. */
 function planLostDrop(
   view: QueueView,
   runs: OffsetRuns,

@@ -29,7 +29,7 @@ import {
   planUniformExpiry,
 } from '../../core/queues/plan-index.ts';
 import { type IndexTask, leasedRuns, withOffers } from '../../core/queues/plan-sweep.ts';
-import { isBounded } from '../../core/queues/queue-state.ts';
+import { isBounded, isExpiring } from '../../core/queues/queue-state.ts';
 import { memoizeBytes } from '../../wire/bytes.ts';
 import type { Components } from '../components.ts';
 import { timeOf } from '../groups/describe-group.ts';
@@ -69,7 +69,7 @@ export async function planIndexStep(
   if (uniform) return { change: uniform };
   const page = { ...listed, ...(await readPage(components, snapshot, listed)) };
   const after = leadingNotDue(hints, { first: page.end, end: task.end }, nowMs);
-  const lost = task.cause !== 'fresh' && isBounded(view.rules) ? unreadOf(page) : [];
+  const lost = isBounded(view.rules) && isExpiring(view.rules) ? unreadOf(page) : [];
   const { change, end, messages } = planIndex(view, { ...page, lost, skipped: [before, after] });
   const saved = () => {
     const retained = (expiryHints.get(key) ?? []).filter((hint) => hint.end > view.first);

@@ -183,6 +183,34 @@ describe.each(STORES)('a queue of 100 bytes, in %s', (store) => {
     });
   });
 
+  test('Q5 Q6 Q11: a recount drops the other lost messages, and keeps the priorities', async () => {
+    const queue = await openEmpty({ max_length: 4, max_length_bytes: 1_000, max_priority: 2 });
+    await queue.publish('a');
+    await queue.publish(urgent('b', 1));
+    await queue.publish({ text: 'x', properties: { priority: 2, expiration: 1_000 } });
+    await queue.publish(expiring('y', 1_000));
+    const { claim } = await queue.receive({ max: 1 });
+    queue.lose(2, 2);
+    await queue.post('ack', { claim });
+    await elapse(queue.api, 2_000);
+    await queue.publish('c', 'd');
+
+    expect(await queue.texts()).toEqual(['b', 'a', 'c', 'd']);
+  });
+
+  test('Q6 Q11: sorts the new messages before a lost one that it drops', async () => {
+    const queue = await openEmpty({ max_priority: 2, message_ttl: '1h' });
+    for (const message of ['a', urgent('b', 1), 'x', 'c']) {
+      queue.stopInRecount();
+      await queue.publish(message);
+    }
+    expect(await queue.isRecounting()).toBe(true);
+    queue.lose(1, 2);
+
+    expect(await queue.describe()).toMatchObject({ depth: 3, dropped: 1 });
+    expect(await queue.texts()).toEqual(['b', 'a', 'c']);
+  });
+
   test('Q11 Q13: does not expire the messages that it has offered to a consumer', async () => {
     const queue = await openEmpty({ limits_apply_to: 'waiting', message_ttl: 0, max_priority: 3 });
     const consumers = { a: { capacity: 5, stated_ms: queue.api.clock.nowMs() } };

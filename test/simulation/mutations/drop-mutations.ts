@@ -220,7 +220,7 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: 'lib/core/groups/plan-drops.ts',
-        find: 'queue.bytes > 0 && RECOUNT',
+        find: 'wasCounted && RECOUNT',
         replace: 'false',
       },
     ],
