@@ -16,7 +16,6 @@ beforeAll(async () => {
 });
 
 test.for([
-  ['read s --from 1767225600000', 'ts:1767225600000'],
   ['read s --from 1767225600 --json', 'past the end'],
   ['read s --from 99 --consumer c', 'past the end.*\n.*"c" stores offset 13'],
   ['groups seek s g 1767225600', 'skips 13 messages.*seek to 0'],
@@ -25,6 +24,13 @@ test.for([
   expect(await varve(command)).toMatchObject({
     code: 0,
     err: expect.stringMatching(`^varve: warning: .*${text}.*\n$`),
+  });
+});
+
+test('O26: varve read refuses a time as its offset', async () => {
+  expect(await varve('read s --from 1767225600000')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('ts:1767225600000'),
   });
 });
 

@@ -42,6 +42,12 @@ export function misreadPosition(
   };
 }
 
+/** For a reader. An integer that is too large for a time still means the end (SPEC O6, O26). */
+export function timeAsOffset(position: Position, next: number): Misreading | undefined {
+  if (position.kind !== 'offset' || position.offset >= YEAR_10000_MS) return undefined;
+  return misreadPosition('from', position, next);
+}
+
 /** `found` is the offset of the time. The times of deleted messages are unknown, except that none is after the newest. */
 export function classifyTime(
   { first, timeMs: newestMs }: StreamState,

@@ -9,10 +9,10 @@ import {
   type TimeOutside,
 } from '../../core/log/position.ts';
 import { describePosition } from '../../core/log/position-syntax.ts';
-import { classifyTime } from '../../core/log/position-warnings.ts';
+import { classifyTime, timeAsOffset } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { Components } from '../components.ts';
-import { LogError } from '../shared/log-error.ts';
+import { LogError, refuse } from '../shared/log-error.ts';
 import type { Rollback } from '../streams/missed-restore.ts';
 
 export interface StartRequest {
@@ -21,6 +21,8 @@ export interface StartRequest {
   readonly from?: string;
   readonly onGap: 'continue' | 'error';
   readonly onFuture: 'clamp' | 'error';
+  /** Set over HTTP. The brokers' protocols clamp such an offset, as the brokers do. */
+  readonly refusesTimeAsOffset?: boolean;
 }
 
 export interface LocatedStart extends Start {
@@ -38,6 +40,7 @@ export async function locateStart(
   state: StreamState,
   request: StartRequest,
 ): Promise<LocatedStart> {
+  if (request.refusesTimeAsOffset) refuse(timeAsOffset(request.position, state.next));
   const position = await resolvable(components, state, request.position);
   const start = resolvePosition(position, state);
   if (start.gap !== undefined && request.onGap === 'error') throw offsetTrimmed(start.gap);

@@ -27,9 +27,20 @@ test('IN6: a time as a group’s offset, or in microseconds, is refused', async 
   expect(await call(`GET ${G}`)).toMatchObject({ committed: 0 });
   expect(await get(`from=ts:${from}000`)).toMatchObject({ status: 400, field: 'from' });
   expect(await get(`until=${from}000`)).toMatchObject({ status: 400, field: 'until' });
-  expect(warned(await get(`from=${from}`))).toEqual(['offset_past_tail from']);
   expect(warned(await get('from=99'))).toEqual(['offset_past_tail from']);
   expect(warned(await get('from=1'))).toEqual([]);
+});
+
+test('O26: a read refuses a time as its offset', async ({ api }) => {
+  const { get, publish } = steps(api);
+  await publish('x');
+  const time = 1_767_225_600_000;
+
+  for (const query of ['from', 'newest=1&from', 'consumer=c&from', 'consumer=c&from_default'])
+    expect(await get(`${query}=${time}`), query).toMatchObject({
+      status: 400,
+      message: expect.stringContaining(`use ts:${time}`),
+    });
 });
 
 test('IN7 IN9: an event id resumes only in its own incarnation', async ({ api }) => {
