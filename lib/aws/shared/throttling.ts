@@ -1,6 +1,7 @@
 /** A process spares the table for a minute after the table has throttled it. */
 import type { Clock } from '../../ports/clock.ts';
 
+/** Long enough that optional work does not take the capacity back as soon as a burst is over. */
 const THROTTLED_MS = 60_000;
 
 export interface Throttling {

@@ -43,6 +43,7 @@ const STEPS_MS = [3_600_000, 600_000, 60_000, 10_000, 1_000];
 const STEP_MS_MIN = 50;
 /** The start and the end are each rounded up to a step, which adds at most a tenth. */
 const STEPS_MIN = 20;
+/** A check that is later than this suggests a stop or a step of the clock, and not a backlog of maintenance. */
 const LATE_MS_MIN = 600_000;
 
 /** Undefined if the stream never expires. Queues and partitions cannot get the setting. */

@@ -36,9 +36,11 @@ export interface Held extends Load {
   streams: number;
 }
 
+/** Bounds the claimed messages at an eighth of the push function's default memory. */
 const BYTES_MAX = 64 * 1024 * 1024;
 /** Twice this, and the SDK's 512 connections, fit into Lambda's 1,024 file descriptors. */
 const CALLS_MAX = 200;
+/** The runners of an invocation share its CPU. */
 const STREAMS_MAX = 128;
 
 /** How many more calls a target may claim. Beyond a limit it still gets an equal share, so hanging ones starve no other. */

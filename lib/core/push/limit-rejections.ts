@@ -2,6 +2,7 @@
 
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
 
+/** Each different failure of a call is a nack of its own, so this bounds its writes. */
 export const PUSH_REJECTIONS_MAX = 16;
 
 export interface Rejected {

@@ -25,6 +25,7 @@ import {
 } from '../groups/offset-runs.ts';
 import { leaseMsOf, type PushTarget } from './target.ts';
 
+/** Well above the time that a claim with a quick handler stays open. */
 const SLOW_CALL_MS = 2_000;
 
 /** If a few keys have less than this share of the messages in flight, the handler is slow for everyone. */

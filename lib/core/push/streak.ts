@@ -51,10 +51,13 @@ export interface FailedCall {
 export const HOUR_MS = 3_600_000;
 /** Longer than a deployment or a restart takes. */
 export const PATIENCE_MS = 15 * 60_000;
+/** A refusal speaks of the target, whereas a run of errors can come from bad messages. */
 export const IN_A_ROW = { refusals: 3, failures: 20 };
 /** A rate limit often ends within a second. */
 export const FIRST_WAIT_MS = { down: 1_000, refusal: 250, failure: 1_000 };
+/** A probe can use an attempt, so retries wait longer than new messages, and longest once a repair is unlikely to be near. */
 const WAIT_MS_MAX = { quick: 1_000, fresh: 5_000, firstHour: 20_000, later: 300_000 };
+/** Lets the new messages that waited for the probes go before the retries start another streak. */
 const FRESH_FIRST_MS = 2_000;
 
 export function modeOf({ streak, freshSuccessMs = 0 }: StreakHolder, nowMs: number): Mode {

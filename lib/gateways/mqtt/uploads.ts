@@ -5,7 +5,9 @@
 import type { Clock } from '../../ports/clock.ts';
 import { type Turn, UploadTurns } from '../shared/upload-turns.ts';
 
+/** One read of a socket, so that stalled uploads delay no ordinary packet. */
 const EXEMPT_BYTES = 64 * 1024;
+/** With a packet of the largest size for each turn, uploads then hold about twice this much. */
 const POOL_BYTES = 32 * 1024 * 1024;
 const TURNS = 32;
 /** An upload has stalled if it takes longer than `ms` for this many bytes. */

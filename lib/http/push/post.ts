@@ -65,6 +65,7 @@ export const SEARCHED_BYTES_MAX = 6 * 1024 * 1024;
 /** Longer than any match of the search. */
 const OVERLAP_CHARS = 128;
 const CONNECT_MS_MAX = 10_000;
+/** The status has decided the call, so a slow body must not hold its slot. */
 const ERROR_PAGE_MS_MAX = 500;
 
 /** Tries the addresses in turn, alternating between IPv6 and IPv4, without resolving the name again. */
