@@ -21,15 +21,9 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { readSource } from '../../tidy/source-files.ts';
 import { testAwsFunctions } from './aws-functions.ts';
 
-/** The page that shows each program. */
-const PAGES: Record<string, string> = {
-  'producer.py': 'docs/http.md',
-  'consumer.py': 'docs/http.md',
-  'worker.py': 'docs/http.md',
-  'receiver.py': 'docs/http.md',
-  'test_retention_and_delays.py': 'docs/localstack.md',
-};
-const PROGRAMS = Object.keys(PAGES);
+/** The guide has the code of these, and links to the others. */
+const SHOWN = ['producer.py', 'consumer.py'];
+const PROGRAMS = [...SHOWN, 'worker.py', 'receiver.py', 'test_retention_and_delays.py'];
 const PACKAGES = ['ruff==0.17.8', 'botocore==1.43.106', 'standardwebhooks==1.4.2'];
 const EVENTUALLY = { timeout: 60_000 };
 const SIGNING = { ...AWS, VARVE_SIGN: 'lambda' };
@@ -98,12 +92,12 @@ test('the programs pass ruff and mypy', async () => {
 
 describe('the functions of examples/aws', () => testAwsFunctions(python, () => client));
 
-test.for(PROGRAMS)('the guide shows %s as it is', (name) => {
+test.for(SHOWN)('the guide shows %s as it is', (name) => {
   const { text } = readSource(`examples/${name}`);
   const start = text.indexOf('\nimport ');
   const end = text.indexOf('\n\nif __name__');
 
-  expect(readSource(PAGES[name]).text).toContain(`\`\`\`python${text.slice(start, end)}\`\`\``);
+  expect(readSource('docs/http.md').text).toContain(`\`\`\`python${text.slice(start, end)}\`\`\``);
 });
 
 test('the recipes for testing an application pass on a folder', async () => {

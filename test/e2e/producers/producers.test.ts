@@ -1,4 +1,4 @@
-/** Runs the recipes of docs/recipes.md, and other third-party clients, against a server on loopback. */
+/** Runs the recipes of docs/reference/producers.md, and other third-party clients, against a server on loopback. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ const url = (stream, query = 'create=true') =>
 const read = async (stream) => (await (await fetch(url(stream, 'body=parsed'))).json()).messages;
 
 function recipe(language) {
-  const [, rest] = readFileSync('docs/recipes.md', 'utf8').split(`\`\`\`${language}\n`);
+  const [, rest] = readFileSync('docs/reference/producers.md', 'utf8').split(`\`\`\`${language}\n`);
   return rest.split('```')[0].replaceAll('http://127.0.0.1:4600', server.url);
 }
 
