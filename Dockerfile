@@ -18,7 +18,7 @@ COPY package.json package-lock.json LICENSE ./
 RUN npm ci --omit=dev --ignore-scripts && npm cache clean --force
 COPY lib lib
 COPY scripts/container.ts scripts/
-COPY --from=console /varve/console-page.ts lib/
+COPY --from=console /varve/console-page.ts lib/protocols/http/system/
 RUN install -d -o node -m 700 /data
 VOLUME /data
 # The user node, as a number, which Kubernetes needs for runAsNonRoot.

@@ -1,16 +1,13 @@
 /** Builds the functions' dependencies on an instance's first request, and reuses them and their connections. */
 
-import { createPushCaller } from '../lib/config/push-config.ts';
-import {
-  createPrometheusMeter,
-  type PrometheusMeter,
-} from '../lib/http/system/prometheus-meter.ts';
 import type { Telemetry } from '../lib/ports/telemetry.ts';
-import { createSystemClock } from '../lib/process/system-clock.ts';
-import { createSystemRandom } from '../lib/process/system-random.ts';
+import { createPushCaller } from '../lib/server/config/push-config.ts';
 import type { Components } from '../lib/services/components.ts';
 import { createComponents } from '../lib/services/create-components.ts';
 import { createLogMetrics } from '../lib/services/shared/log-metrics.ts';
+import { createPrometheusMeter, type PrometheusMeter } from '../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../lib/system/system-clock.ts';
+import { createSystemRandom } from '../lib/system/system-random.ts';
 import { createLogTelemetry } from './log-lines.ts';
 import { type FunctionSettings, readFunctionSettings } from './settings.ts';
 import { type FunctionStore, openStore } from './store.ts';

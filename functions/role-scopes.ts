@@ -1,11 +1,11 @@
 /** Gives the IAM role of a request the scopes in its Parameter Store parameter (SPEC A17). */
 
 import { LRUCache } from 'lru-cache';
-import { createSigner, sendPost } from '../lib/aws/sdk/signed-post.ts';
 import { type Principal, resolveScopes } from '../lib/core/access/permission.ts';
 import { isWaiting } from '../lib/core/clock-skew.ts';
 import type { Clock } from '../lib/ports/clock.ts';
 import { LogError } from '../lib/services/shared/log-error.ts';
+import { createSigner, sendPost } from '../lib/stores/aws/sdk/signed-post.ts';
 import { asFields } from '../lib/wire/fields.ts';
 
 export interface RoleSettings {

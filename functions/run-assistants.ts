@@ -1,7 +1,8 @@
 /** Limits and counts the calls of `assist` that one run of `maintain` or `deliver` makes (SPEC AS3, AS4). */
-import { assistantsWithin } from '../lib/aws/segments/assistant-capacity.ts';
+
 import { INVOCATIONS_DEFAULT } from '../lib/core/push/invocations.ts';
 import type { Assistants, AssistJob, AssistReport } from '../lib/ports/assistants.ts';
+import { assistantsWithin } from '../lib/stores/aws/segments/assistant-capacity.ts';
 import type { FunctionDependencies } from './components.ts';
 import type { FunctionSettings } from './settings.ts';
 

@@ -1,8 +1,11 @@
 /** Types and globals of the Lambda runtime. */
 import { env } from 'node:process';
-import type { HttpEvent } from '../lib/http/lambda/http-event.ts';
-import type { LambdaContext } from '../lib/http/lambda/lambda-app.ts';
-import type { ResponseHead, ResponseStream } from '../lib/http/lambda/streamed-response.ts';
+import type { HttpEvent } from '../lib/protocols/http/lambda/http-event.ts';
+import type { LambdaContext } from '../lib/protocols/http/lambda/lambda-app.ts';
+import type {
+  ResponseHead,
+  ResponseStream,
+} from '../lib/protocols/http/lambda/streamed-response.ts';
 
 export type StreamHandler = (
   event: HttpEvent,

@@ -1,5 +1,5 @@
 /** Moves a loop of `deliver` that has fallen behind to an assistant, until it has caught up (SPEC AS2). */
-import { TIMER_SHARDS } from '../lib/aws/shared/table-key.ts';
+
 import type { Assistants, AssistReport } from '../lib/ports/assistants.ts';
 import type { Components } from '../lib/services/components.ts';
 import {
@@ -9,6 +9,7 @@ import {
   SCHEDULES,
   type WorkPass,
 } from '../lib/services/scheduled/due-work.ts';
+import { TIMER_SHARDS } from '../lib/stores/aws/shared/table-key.ts';
 import { linkAbort } from '../lib/wire/linked-abort.ts';
 
 /** A local pass takes no further work after this long, and its loop moves if it is also this late. */

@@ -1,4 +1,4 @@
-/** Bundles lib/console into one self-contained page. As a program, prints the prebuilt form of lib/console-page.ts. */
+/** Bundles lib/console into one self-contained page. As a program, prints the prebuilt form of lib/protocols/http/system/console-page.ts. */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -84,7 +84,7 @@ async function prebuiltModule(): Promise<string> {
 export const prebuiltConsole: Plugin = {
   name: 'prebuilt-console',
   setup({ onLoad }) {
-    onLoad({ filter: /[/\\]lib[/\\]console-page\.ts$/ }, async () => ({
+    onLoad({ filter: /[/\\]system[/\\]console-page\.ts$/ }, async () => ({
       contents: await prebuiltModule(),
     }));
   },

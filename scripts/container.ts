@@ -43,7 +43,7 @@ async function serve(flags: ServerFlags): Promise<void> {
   } catch {
     // The health check then goes by the variables alone.
   }
-  const { runServer } = await import('../lib/server.ts');
+  const { runServer } = await import('../lib/server/server.ts');
   await runServer({
     ...(isAws && { store: 'aws' }),
     host: '0.0.0.0',

@@ -2,10 +2,10 @@
  * Entry point for functions that call a deployment behind AWS IAM: `connect({ url, fetch: signedFetch() })`. It signs
  * with the credentials in the environment, so a bundle needs no AWS SDK.
  */
-import { ClientError } from './client-error.ts';
-import { headerFields } from './header-fields.ts';
-import { isLoopback, REGION } from './hosts.ts';
-import { nodeProcess } from './node-types.ts';
+import { ClientError } from './shared/client-error.ts';
+import { headerFields } from './transport/header-fields.ts';
+import { isLoopback, REGION } from './transport/hosts.ts';
+import { nodeProcess } from './transport/node-types.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;

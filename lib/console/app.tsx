@@ -2,8 +2,8 @@
 
 import { render, type VNode } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
-import { optional } from '../health/loading.ts';
-import { duration } from '../health/units.ts';
+import { optional } from '../reports/loading.ts';
+import { duration } from '../reports/units.ts';
 import { GroupView } from './groups/group.tsx';
 import { Overview } from './health/overview.tsx';
 import { GroupKeyView } from './keys/group-key.tsx';

@@ -2,7 +2,7 @@
 
 import { isFields } from '../wire/fields.ts';
 import { rethrowLoadFailure } from './load-failure.ts';
-import type { Fields } from './log/field-table.ts';
+import type { Fields } from './values/field-table.ts';
 
 type Check = (value: unknown) => boolean;
 type Shape<Type> = (value: unknown) => value is Type;

@@ -3,7 +3,7 @@
  * Resources are selected by type, so that optional functions are covered too.
  */
 
-import type { StageSettings } from '../config/stage-settings.ts';
+import type { StageSettings } from './stage-settings.ts';
 
 type Fields = Record<string, unknown>;
 export type Resources = Record<string, { readonly Type: string; readonly Properties: Fields }>;

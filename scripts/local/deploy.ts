@@ -7,10 +7,10 @@ import {
   type Stack,
 } from '@aws-sdk/client-cloudformation';
 import { DeleteBucketCommand, S3Client } from '@aws-sdk/client-s3';
-import { OSLS_QUIET, withStack } from '../../lib/cli/shared/stack.ts';
-import { settingsOf } from '../../lib/cli/shared/stages-file.ts';
-import { osls as findOsls } from '../../lib/cli/shared/tools.ts';
-import { emptyBucket, ignoreMissingBucket } from '../../lib/cli/stage/empty-bucket.ts';
+import { OSLS_QUIET, withStack } from '../../lib/deploy/stack.ts';
+import { emptyBucket, ignoreMissingBucket } from '../../lib/deploy/stage/empty-bucket.ts';
+import { settingsOf } from '../../lib/deploy/stages-file.ts';
+import { osls as findOsls } from '../../lib/system/tools.ts';
 import { run } from './tools.ts';
 
 export const STACK = 'varve-local';

@@ -17,11 +17,11 @@ import {
   TooManyRequestsException,
 } from '@aws-sdk/client-lambda';
 import type { StreamHandler } from '../../functions/runtime.ts';
-import type { BufferedResponse } from '../../lib/http/lambda/buffered-response.ts';
-import type { HttpEvent } from '../../lib/http/lambda/http-event.ts';
-import { createCrossOrigin } from '../../lib/http/shared/cross-origin.ts';
-import { rejectForeign } from '../../lib/http/shared/request.ts';
-import { describeError } from '../../lib/programs/command.ts';
+import { describeError } from '../../lib/cli/shared/interruption.ts';
+import type { BufferedResponse } from '../../lib/protocols/http/lambda/buffered-response.ts';
+import type { HttpEvent } from '../../lib/protocols/http/lambda/http-event.ts';
+import { createCrossOrigin } from '../../lib/protocols/http/shared/cross-origin.ts';
+import { rejectForeign } from '../../lib/protocols/http/shared/request.ts';
 import { ownerEnvironment, ownerOf, STACK } from './deploy.ts';
 import { ROOT } from './tools.ts';
 

@@ -4,8 +4,8 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
-import { IS_CLONE } from '../../lib/cli/shared/stack.ts';
-import { cacheFolder } from '../../lib/cli/shared/tools.ts';
+import { IS_CLONE } from '../../lib/deploy/stack.ts';
+import { cacheFolder } from '../../lib/system/tools.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** An installed package may be read-only. */

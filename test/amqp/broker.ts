@@ -2,8 +2,8 @@
 import { setImmediate } from 'node:timers/promises';
 import amqp from 'amqplib';
 import { test as base, expect, onTestFinished, vi } from 'vitest';
-import { listenAmqp } from '../../lib/gateways/amqp/listener.ts';
-import { InputBudget } from '../../lib/gateways/shared/input-budget.ts';
+import { listenAmqp } from '../../lib/protocols/amqp/listener.ts';
+import { InputBudget } from '../../lib/protocols/sockets/input-budget.ts';
 import { Presence } from '../../lib/services/subscriptions/presence.ts';
 import { createApi } from '../support/api.ts';
 

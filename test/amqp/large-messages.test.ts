@@ -1,7 +1,7 @@
 /** Messages over 1 MiB, which only AMQP can publish and only queues can hold. */
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { UploadTurns } from '../../lib/gateways/shared/upload-turns.ts';
+import { UploadTurns } from '../../lib/protocols/sockets/upload-turns.ts';
 import { storesOr } from '../support/full-run.ts';
 import { createFetchApp } from '../support/http/fetch-app.ts';
 import { HOOK, pushing } from '../support/push/pushing.ts';

@@ -1,15 +1,15 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, vi } from 'vitest';
-import { encodeObject } from '../../lib/gateways/amqp/codec/field-table.ts';
+import { encodeObject } from '../../lib/protocols/amqp/codec/field-table.ts';
 import {
   FRAME,
   FrameReader,
   FrameWriter,
   PROTOCOL_HEADER,
-} from '../../lib/gateways/amqp/codec/frames.ts';
-import { decodeMethod } from '../../lib/gateways/amqp/codec/methods.ts';
-import { connectionJson } from '../../lib/http/management/management-json.ts';
+} from '../../lib/protocols/amqp/codec/frames.ts';
+import { decodeMethod } from '../../lib/protocols/amqp/codec/methods.ts';
+import { connectionJson } from '../../lib/protocols/http/management/management-json.ts';
 import { Chance } from '../fuzz/chance.ts';
 import { mutateBytes } from '../fuzz/mutate-bytes.ts';
 import { encodeProperties } from '../support/amqp-properties.ts';

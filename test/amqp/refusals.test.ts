@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, test } from 'vitest';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
+import { createPrometheusMeter } from '../../lib/system/prometheus-meter.ts';
 import { runningApi, startBroker, until } from './broker.ts';
 
 async function meteredBroker(options) {

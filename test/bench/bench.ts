@@ -6,9 +6,10 @@
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { serverEntryIn } from '../upgrade/released-build.ts';
 import { measureBeside } from './baseline.ts';
 import { drawChart } from './chart.ts';
 import { compareReports } from './compare.ts';
@@ -102,7 +103,7 @@ async function main(): Promise<void> {
   } else if (values['simulate-aws']) {
     await measureSimulated(values);
   } else {
-    const baseline = values.baseline && resolve(values.baseline, 'lib/server.ts');
+    const baseline = values.baseline && serverEntryIn(values.baseline);
     await measure({ ...values, baseline });
   }
 }

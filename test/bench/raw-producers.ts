@@ -7,15 +7,15 @@ import {
   FrameReader,
   FrameWriter,
   PROTOCOL_HEADER,
-} from '../../lib/gateways/amqp/codec/frames.ts';
-import { decodeMethod } from '../../lib/gateways/amqp/codec/methods.ts';
-import { toOutgoing } from '../../lib/gateways/amqp/message-mapping.ts';
+} from '../../lib/protocols/amqp/codec/frames.ts';
+import { decodeMethod } from '../../lib/protocols/amqp/codec/methods.ts';
+import { toOutgoing } from '../../lib/protocols/amqp/message-mapping.ts';
 import {
   encodeFrame,
   FrameSplitter,
   type WriteFields,
-} from '../../lib/gateways/stream/codec/frames.ts';
-import { CODE, KEY, RESPONSE } from '../../lib/gateways/stream/codec/protocol.ts';
+} from '../../lib/protocols/stream/codec/frames.ts';
+import { CODE, KEY, RESPONSE } from '../../lib/protocols/stream/codec/protocol.ts';
 import { application, data, message, string } from '../stream/sections.ts';
 import type { ServerProcess } from '../support/server-process.ts';
 

@@ -6,9 +6,9 @@ import { archiveHandler } from '../../lib/cli/archive/handler.ts';
 import { manifestPath } from '../../lib/cli/archive/manifests.ts';
 import { runArchive } from '../../lib/cli/archive/run-archive.ts';
 import { DAY_MS, sha256, streamFolder } from '../../lib/cli/archive/stored-files.ts';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { copyStore } from '../../lib/embedded/maintenance/copy-store.ts';
+import { copyStore } from '../../lib/stores/embedded/maintenance/copy-store.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import {
   archiveSteps,
   killBeforeFiles,

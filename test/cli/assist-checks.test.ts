@@ -1,7 +1,7 @@
 /** What `varve doctor` says about `assist`, also on a stage of a release without it. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { wiringChecks } from '../../lib/cli/stage/wiring-checks.ts';
+import { wiringChecks } from '../../lib/deploy/stage/wiring-checks.ts';
 import { denied, fakeStage, xml } from './fake-account.ts';
 
 interface StageState {

@@ -1,7 +1,7 @@
 /** Confirming takes the messages that were counted, and replaces only the settings that were read. */
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { type Client, connect, type Group, type Queue } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 import { withKeptJobs } from '../support/queues/kept-steps.ts';
 

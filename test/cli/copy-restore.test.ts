@@ -1,9 +1,9 @@
 /** `varve copy` across a restore of its source from a real backup. */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { copyStore } from '../../lib/embedded/maintenance/copy-store.ts';
+import { copyStore } from '../../lib/stores/embedded/maintenance/copy-store.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 

@@ -1,7 +1,7 @@
 /** What the client and the commands say about a cache that forgets early. */
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 test('M13: the client warns once, and status names the stream and the queue', async () => {

@@ -1,8 +1,8 @@
 /** `varve delayed`, and the delayed messages that other commands show. */
 import { EventEmitter } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 const DUE = `${new Date().getFullYear() + 2}-03-04T09:00:00.000Z`;

@@ -2,8 +2,8 @@
 import { App, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
 import { test as base, describe, expect, onTestFinished, vi } from 'vitest';
 import { stringify } from 'yaml';
-import { VarveStage } from '../../lib/cdk/stage.ts';
 import { type Client, connect } from '../../lib/client/connect.ts';
+import { VarveStage } from '../../lib/deploy/cdk/stage.ts';
 import { createApi } from '../support/api.ts';
 import { runCli } from '../support/cli.ts';
 import { listen } from '../support/http/listen.ts';

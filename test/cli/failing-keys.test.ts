@@ -1,7 +1,7 @@
 /** What the commands say about a key whose calls keep failing. */
 
 import { expect, test } from 'vitest';
-import { diagnose, stateOf } from '../../lib/health/diagnosis.ts';
+import { diagnose, stateOf } from '../../lib/reports/diagnosis.ts';
 import { runCli } from '../support/cli.ts';
 import { pushFailingKey } from '../support/push/failing-tenants.ts';
 import { projectionServer } from '../support/push/projection.ts';

@@ -1,8 +1,8 @@
 /** Fair delivery through the commands and the client. */
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { diagnose, stateOf } from '../../lib/health/diagnosis.ts';
+import { diagnose, stateOf } from '../../lib/reports/diagnosis.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 test('K1 K8 K9: the commands set fairness, and status names the busiest keys as text', async () => {

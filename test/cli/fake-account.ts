@@ -2,8 +2,8 @@
 import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished, vi } from 'vitest';
-import { Account } from '../../lib/cli/stage/account.ts';
-import { Stage } from '../../lib/cli/stage/stage.ts';
+import { Account } from '../../lib/deploy/stage/account.ts';
+import { Stage } from '../../lib/deploy/stage/stage.ts';
 
 export const ENDPOINT = 'http://127.0.0.1:1';
 export const ACCOUNT = '123456789012';

@@ -1,8 +1,8 @@
 /** The filter flags of reads and groups, against a real server. */
 
 import { beforeAll, expect, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runningApi } from '../amqp/broker.ts';
 import { runCli } from '../support/cli.ts';
 import { storeGroup } from '../support/groups/stored-group.ts';

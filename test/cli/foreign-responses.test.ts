@@ -1,7 +1,7 @@
 /** Commands against an address that responds with success, but not as Varve does. */
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 import { fullTest } from '../support/full-test.ts';
 import { endpoint, sendJson } from '../support/push/calls.ts';

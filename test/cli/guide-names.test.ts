@@ -1,8 +1,8 @@
 /** Commands show settings under the names of the guide, and say how long retries last. */
 import { test as base, expect } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { aliasDifference, inGuideNames } from '../../lib/core/queues/guide-names.ts';
-import { groupRetriesText, queueRetriesText } from '../../lib/health/setting-text.ts';
+import { groupRetriesText, queueRetriesText } from '../../lib/reports/setting-text.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 const STORED_NAMES = /delivery.limit|dead.letter.(?:exchange|routing)/;

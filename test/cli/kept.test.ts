@@ -1,8 +1,8 @@
 /** Commands that name only a source find and change its kept messages. */
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { diagnoseKept } from '../../lib/health/kept.ts';
+import { diagnoseKept } from '../../lib/reports/kept.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 import { publishUnroutable, withKeptJobs, withKeptLetters } from '../support/queues/kept-steps.ts';
 import { scopedCli } from '../support/scoped-cli.ts';

@@ -2,9 +2,9 @@
 import { IAMClient } from '@aws-sdk/client-iam';
 import { LambdaClient } from '@aws-sdk/client-lambda';
 import { expect, test } from 'vitest';
-import { createInvokeSigner } from '../../lib/aws/sdk/invoke-function.ts';
 import { parseAddress } from '../../lib/cli/shared/address.ts';
-import { serviceAddress } from '../../lib/cli/stage/account.ts';
+import { serviceAddress } from '../../lib/deploy/stage/account.ts';
+import { createInvokeSigner } from '../../lib/stores/aws/sdk/invoke-function.ts';
 
 const credentials = async () => ({ accessKeyId: 'test', secretAccessKey: 'test' });
 

@@ -1,6 +1,6 @@
 /** What the reading commands print about positions. */
 import { beforeAll, expect, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 let url = '';

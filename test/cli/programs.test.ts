@@ -1,6 +1,6 @@
 /** The commands that load a program share the parser of all others. */
 import { expect, test } from 'vitest';
-import { VERSION } from '../../lib/version.ts';
+import { VERSION } from '../../lib/core/version.ts';
 import { runCli } from '../support/cli.ts';
 import { runScript } from '../support/run-script.ts';
 
@@ -61,7 +61,7 @@ test.each([
   expect(JSON.parse(out).workload.autoExpress).toBe(autoExpress);
 });
 
-test.each(['lib/server.ts', 'scripts/container.ts'])(
+test.each(['lib/server/server.ts', 'scripts/container.ts'])(
   '%s parses its flags as varve serve does',
   async (entry) => {
     const { code, err } = await runCli('serve --prot 1');

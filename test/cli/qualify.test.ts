@@ -7,7 +7,7 @@ import { chooseInvocations, redact } from '../../lib/cli/qualify/qualify.ts';
 import { SCOPED_ROLE, scopedApiFor, scopedRole } from '../../lib/cli/qualify/scoped-role.ts';
 import { runTrial } from '../../lib/cli/qualify/trial.ts';
 import { ALARM, ASSIST, notTried } from '../../lib/cli/qualify/trials.ts';
-import { Target } from '../../lib/programs/smoke/target.ts';
+import { Target } from '../../lib/cli/smoke/target.ts';
 import { denied, ENDPOINT, fakeStage, xml } from './fake-account.ts';
 
 /** Runs the trial on an account whose every response is this one. */

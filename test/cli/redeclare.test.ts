@@ -1,7 +1,7 @@
 /** The JSON that a command prints about a resource can be declared again. */
 import { beforeAll, expect, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 let url: string;

@@ -1,8 +1,8 @@
 /** `varve queues retry`, `varve groups retry` and `errors --waiting`. */
 import { EventEmitter } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 const SETTINGS = { backoff: { base: '1h', cap: '1h' }, maxAttempts: 2 };

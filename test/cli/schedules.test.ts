@@ -1,8 +1,8 @@
 /** `varve schedules`, and the client methods behind it, against a server. */
 import { expect, test } from 'vitest';
 import { definitionsJson } from '../../lib/cli/shared/definitions-file.ts';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 test('SC1: the command and the client manage schedules, and the server runs them', async ({

@@ -1,7 +1,7 @@
 /** The warnings about settings reach the users of commands and of the client. */
 import { test as base, expect } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 const test = base.extend('url', async ({ task: _ }, { onCleanup }) => {

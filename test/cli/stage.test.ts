@@ -2,9 +2,9 @@
 
 import timers from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { accountChecks, tableChecks } from '../../lib/cli/stage/account-checks.ts';
-import { functionChecks } from '../../lib/cli/stage/function-checks.ts';
-import { removeStage } from '../../lib/cli/stage/remove-stage.ts';
+import { accountChecks, tableChecks } from '../../lib/deploy/stage/account-checks.ts';
+import { functionChecks } from '../../lib/deploy/stage/function-checks.ts';
+import { removeStage } from '../../lib/deploy/stage/remove-stage.ts';
 import { denied, fakeStage, xml } from './fake-account.ts';
 
 const CODE = { ServerlessDeploymentBucket: {}, ServerlessDeploymentBucketPolicy: {} };

@@ -5,14 +5,14 @@ import { App, Stack } from 'aws-cdk-lib';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import { parseFunctionSettings } from '../../functions/settings.ts';
-import { Varve } from '../../lib/cdk/varve.ts';
-import { settingsOf } from '../../lib/cli/shared/stages-file.ts';
+import { Varve } from '../../lib/deploy/cdk/varve.ts';
 import {
   DEFAULT_SETTINGS,
   SETTING_NAMES,
   SETTINGS,
   TOKEN_SETTING_NAMES,
-} from '../../lib/config/stage-settings.ts';
+} from '../../lib/deploy/stage-settings.ts';
+import { settingsOf } from '../../lib/deploy/stages-file.ts';
 import { runCli } from '../support/cli.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { ACCOUNT, fakeStage, shell, xml } from './fake-account.ts';

@@ -1,9 +1,9 @@
 /** `varve status` for held groups and lagging consumers. */
 import { execFileSync } from 'node:child_process';
 import { test as base, expect, onTestFinished, vi } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { diagnoseGroup } from '../../lib/health/diagnosis.ts';
+import { diagnoseGroup } from '../../lib/reports/diagnosis.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 const test = base

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { run } from '../../lib/cli/program.ts';
-import { openVerifier, parseAccessConfig } from '../../lib/config/access-config.ts';
+import { openVerifier, parseAccessConfig } from '../../lib/server/config/access-config.ts';
 import { createManualClock } from '../support/manual-clock.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 

@@ -1,7 +1,7 @@
 /** The reasons that `varve trace` gives for a passed message. */
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 
 test('F14: the command names the header, as text and in JSON', async () => {

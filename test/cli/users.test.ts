@@ -1,9 +1,9 @@
 /** `varve users`, and a server process that follows its file. */
 import { chmodSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
-import { parseConfig } from '../../lib/config/server-config.ts';
 import { parseUsers } from '../../lib/core/access/users.ts';
-import { matchesHash } from '../../lib/process/password-hash.ts';
+import { parseConfig } from '../../lib/server/config/server-config.ts';
+import { matchesHash } from '../../lib/system/password-hash.ts';
 import { openChannel } from '../amqp/broker.ts';
 import { runCli } from '../support/cli.ts';
 import { startServerProcess } from '../support/server-process.ts';

@@ -3,8 +3,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { expect, test, vi } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
-import { isPlainFetch } from '../../lib/client/internal/plain-fetch.ts';
 import { signedFetch } from '../../lib/client/lambda.ts';
+import { isPlainFetch } from '../../lib/client/transport/plain-fetch.ts';
 import { START_MS } from '../support/api.ts';
 import { problem, start, times } from './proxied-client.ts';
 

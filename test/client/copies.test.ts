@@ -1,13 +1,13 @@
 import { runInNewContext } from 'node:vm';
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
-import { ClientError } from '../../lib/client/client-error.ts';
-import { Message } from '../../lib/client/message.ts';
-import { Nack, rejectionOf } from '../../lib/client/nack.ts';
-import { prepareMessage } from '../../lib/client/outgoing-message.ts';
+import { prepareMessage } from '../../lib/client/publish/outgoing-message.ts';
+import { ClientError } from '../../lib/client/shared/client-error.ts';
+import { Message } from '../../lib/client/shared/message.ts';
+import { Nack, rejectionOf } from '../../lib/client/work/nack.ts';
 
 test('LR12: the classes of another bundle count as the client’s own', async () => {
-  const contents = ['nack', 'message', 'client-error']
+  const contents = ['work/nack', 'shared/message', 'shared/client-error']
     .map((name) => `export * from './${name}.ts';`)
     .join('');
   const { outputFiles } = await build({

@@ -1,7 +1,7 @@
 /** A description can be declared again, and a message means the same in every method. */
 import { describe, expect } from 'vitest';
-import { declarationOf } from '../../lib/client/declaration.ts';
-import { pushEvent } from '../../lib/testing.ts';
+import { declarationOf } from '../../lib/client/resources/declaration.ts';
+import { pushEvent } from '../../lib/testing/testing.ts';
 import OPENAPI from '../golden/openapi.json' with { type: 'json' };
 import { test } from '../support/api-test.ts';
 import { all, clientOf } from '../support/client/client-api.ts';

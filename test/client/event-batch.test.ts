@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { ClientError } from '../../lib/client/client-error.ts';
-import { decodeEventBatch } from '../../lib/client/event-batch.ts';
+import { decodeEventBatch } from '../../lib/client/read/event-batch.ts';
+import { ClientError } from '../../lib/client/shared/client-error.ts';
 
 const decode = (text: string) => decodeEventBatch(new TextEncoder().encode(text));
 const batch = (message: string) => `{"messages":[${message}],"next":8,"tail":9}`;

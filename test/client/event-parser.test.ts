@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { ClientError } from '../../lib/client/client-error.ts';
-import { EventParser } from '../../lib/client/event-parser.ts';
+import { EventParser } from '../../lib/client/read/event-parser.ts';
+import { ClientError } from '../../lib/client/shared/client-error.ts';
 
 const utf8 = (text: string) => new TextEncoder().encode(text);
 

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import * as z from 'zod';
 import { connect, Nack } from '../../lib/client/connect.ts';
-import { pushEvent } from '../../lib/testing.ts';
+import { pushEvent } from '../../lib/testing/testing.ts';
 
 const schema = z.object({ id: z.number().transform(String) });
 const UNSTARTED = { unstarted: true };

@@ -1,6 +1,6 @@
 /** The client's idempotency keys, with requests and responses that get lost. */
 import { expect, test } from 'vitest';
-import { pushEvent } from '../../lib/testing.ts';
+import { pushEvent } from '../../lib/testing/testing.ts';
 import { start, times } from './proxied-client.ts';
 
 const keyed = (key) => ({ text: `${key}`, idempotencyKey: key });

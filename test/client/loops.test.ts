@@ -1,8 +1,8 @@
 /** How `work` shares and acknowledges messages, and how `consume` handles outages and stops. */
 import { expect, onTestFinished, vi } from 'vitest';
-import { ClaimSize } from '../../lib/client/claim-size.ts';
-import { Nack } from '../../lib/client/nack.ts';
-import { systemTimer } from '../../lib/client/timer.ts';
+import { systemTimer } from '../../lib/client/shared/timer.ts';
+import { ClaimSize } from '../../lib/client/work/claim-size.ts';
+import { Nack } from '../../lib/client/work/nack.ts';
 import { inProcess } from '../support/api-test.ts';
 import { clientOf, fetchOf, interceptedFetch } from '../support/client/client-api.ts';
 import { endWithTest, groupOf, QUIET, work } from '../support/client/client-group-steps.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { Message } from '../../lib/client/message.ts';
-import { encodeMessage } from '../../lib/client/outgoing-message.ts';
+import { encodeMessage } from '../../lib/client/publish/outgoing-message.ts';
+import { Message } from '../../lib/client/shared/message.ts';
 import { decodeRecord } from '../../lib/wire/record.ts';
 import { VarintReader } from '../../lib/wire/varint.ts';
 

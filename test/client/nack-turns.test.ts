@@ -1,7 +1,7 @@
 /** The order in which a worker sends the nacks of one claim. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { workOff } from '../../lib/client/work.ts';
+import { workOff } from '../../lib/client/work/work.ts';
 
 const typed = (name: string) => Object.assign(new Error('failed'), { name });
 

@@ -11,11 +11,11 @@ import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { signedFetch as sdkSignedFetch } from '../../lib/client/aws.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { headerFields } from '../../lib/client/header-fields.ts';
 import { signedFetch } from '../../lib/client/lambda.ts';
-import { nodeTransport } from '../../lib/client/node-transport.ts';
-import { systemTimer } from '../../lib/client/timer.ts';
-import { createTransport } from '../../lib/client/transport.ts';
+import { systemTimer } from '../../lib/client/shared/timer.ts';
+import { headerFields } from '../../lib/client/transport/header-fields.ts';
+import { nodeTransport } from '../../lib/client/transport/node-transport.ts';
+import { createTransport } from '../../lib/client/transport/transport.ts';
 import { startProxy } from '../support/forward-proxy.ts';
 import { start, times } from './proxied-client.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { loadPage, type PageQuery } from '../../lib/client/page.ts';
-import { createTransport } from '../../lib/client/transport.ts';
-import { BlockBuilder } from '../../lib/format/segments/block-builder.ts';
+import { loadPage, type PageQuery } from '../../lib/client/read/page.ts';
+import { createTransport } from '../../lib/client/transport/transport.ts';
+import { BlockBuilder } from '../../lib/stores/format/segments/block-builder.ts';
 import { encodeFrameHeader, MESSAGES_TYPE } from '../../lib/wire/frame.ts';
 import { encodeRecords } from '../../lib/wire/record.ts';
 import { createPromptTimer } from '../support/client/client-timers.ts';

@@ -1,14 +1,14 @@
 /** The client against the Lambda app on an in-memory table and bucket, in virtual time. */
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { computingMs } from '../../lib/cli/cost/function-cpu.ts';
+import { AWS_PRICES } from '../../lib/cli/cost/prices.ts';
+import { meanMs, STORE_LATENCY } from '../../lib/cli/cost/store-latency.ts';
+import { SECONDS_PER_MONTH } from '../../lib/cli/cost/volume.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { Nack } from '../../lib/client/nack.ts';
-import { createLambdaApp } from '../../lib/http/lambda/lambda-app.ts';
-import { createLocalWaker } from '../../lib/process/local-waker.ts';
-import { computingMs } from '../../lib/programs/cost/function-cpu.ts';
-import { AWS_PRICES } from '../../lib/programs/cost/prices.ts';
-import { meanMs, STORE_LATENCY } from '../../lib/programs/cost/store-latency.ts';
-import { SECONDS_PER_MONTH } from '../../lib/programs/cost/volume.ts';
+import { Nack } from '../../lib/client/work/nack.ts';
+import { createLambdaApp } from '../../lib/protocols/http/lambda/lambda-app.ts';
 import { createComponents } from '../../lib/services/create-components.ts';
+import { createLocalWaker } from '../../lib/system/local-waker.ts';
 import { createApi } from '../support/api.ts';
 import { openMemoryAws } from '../support/aws/memory-aws.ts';
 import { fetchOf } from '../support/client/client-api.ts';

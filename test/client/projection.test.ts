@@ -1,7 +1,7 @@
 /** Whatever fails, a projection behind an ordered group with `hold` ends in the state of a plain read, or is held. */
 import { expect, onTestFinished, test } from 'vitest';
-import { drawName } from '../../lib/client/receive.ts';
-import { copyStore } from '../../lib/embedded/maintenance/copy-store.ts';
+import { drawName } from '../../lib/client/work/receive.ts';
+import { copyStore } from '../../lib/stores/embedded/maintenance/copy-store.ts';
 import { START_MS } from '../support/api.ts';
 import { clientOf } from '../support/client/client-api.ts';
 import {

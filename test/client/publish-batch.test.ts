@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { ClientError } from '../../lib/client/client-error.ts';
 import {
   type BatchEntry,
   batchCount,
@@ -8,7 +7,8 @@ import {
   encodeBatch,
   outcomes,
   parsePublishAnswer,
-} from '../../lib/client/publish-batch.ts';
+} from '../../lib/client/publish/publish-batch.ts';
+import { ClientError } from '../../lib/client/shared/client-error.ts';
 import { decodeFrames } from '../../lib/wire/frame.ts';
 import { REQUEST_BYTES_MAX } from '../../lib/wire/request-limits.ts';
 

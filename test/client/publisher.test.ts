@@ -1,5 +1,5 @@
 import { describe, expect } from 'vitest';
-import type { OutgoingMessage } from '../../lib/client/outgoing-message.ts';
+import type { OutgoingMessage } from '../../lib/client/publish/outgoing-message.ts';
 import { test } from '../support/api-test.ts';
 import { clientOf, fetchOf, interceptedFetch } from '../support/client/client-api.ts';
 import { createManualTimer } from '../support/client/client-timers.ts';

@@ -1,5 +1,5 @@
 import { describe, expect } from 'vitest';
-import { ClientError } from '../../lib/client/client-error.ts';
+import { ClientError } from '../../lib/client/shared/client-error.ts';
 import { test } from '../support/api-test.ts';
 import { clientOf, fetchOf } from '../support/client/client-api.ts';
 import { createPromptTimer } from '../support/client/client-timers.ts';

@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
-import { letRequestsLeave } from '../../lib/client/timer.ts';
+import { letRequestsLeave } from '../../lib/client/shared/timer.ts';
 import { createApi } from '../support/api.ts';
 import { listen } from '../support/http/listen.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodeReceived } from '../../lib/client/received.ts';
+import { decodeReceived } from '../../lib/client/work/received.ts';
 
 const decode = (text: string) => decodeReceived(new TextEncoder().encode(text));
 const rest = '"committed":4,"poll_after_ms":0';

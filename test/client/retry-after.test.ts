@@ -1,8 +1,8 @@
 /** The option `retryAfter` of a nack. */
 import { expect, onTestFinished, vi } from 'vitest';
 import { Nack } from '../../lib/client/connect.ts';
-import { withRetryAfter } from '../../lib/client/internal/retry-after.ts';
-import { pushEvent } from '../../lib/testing.ts';
+import { withRetryAfter } from '../../lib/client/work/retry-after.ts';
+import { pushEvent } from '../../lib/testing/testing.ts';
 import { clientOf } from '../support/client/client-api.ts';
 import { groupTest } from '../support/groups/group-test.ts';
 

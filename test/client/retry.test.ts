@@ -1,7 +1,12 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { ClientError } from '../../lib/client/client-error.ts';
-import { backoffMs, pauseBeforeRetry, RETRY_DEFAULTS, retried } from '../../lib/client/retry.ts';
+import { ClientError } from '../../lib/client/shared/client-error.ts';
+import {
+  backoffMs,
+  pauseBeforeRetry,
+  RETRY_DEFAULTS,
+  retried,
+} from '../../lib/client/transport/retry.ts';
 import { createManualTimer, createPromptTimer } from '../support/client/client-timers.ts';
 
 const policy = { attempts: 4, firstMs: 100, maxMs: 1_000 };

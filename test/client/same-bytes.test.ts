@@ -1,7 +1,7 @@
 /** A JSON body keeps the white space around its value, which a webhook's signature covers. */
 import { expect, test } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
-import { encodePayload, webhookHeaders } from '../../lib/http/push/payloads.ts';
+import { encodePayload, webhookHeaders } from '../../lib/protocols/http/push/payloads.ts';
 import { clientOf } from '../support/client/client-api.ts';
 import { groupTest } from '../support/groups/group-test.ts';
 import { callOf, SECRET } from '../support/push/calls.ts';

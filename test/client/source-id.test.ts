@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { decodeEvent, decodeRaw } from '../../lib/client/pushed-call.ts';
-import { encodePayload } from '../../lib/http/push/payloads.ts';
-import { pushEvent } from '../../lib/testing.ts';
+import { decodeEvent, decodeRaw } from '../../lib/client/push/pushed-call.ts';
+import { encodePayload } from '../../lib/protocols/http/push/payloads.ts';
+import { pushEvent } from '../../lib/testing/testing.ts';
 import { all, clientOf, take } from '../support/client/client-api.ts';
 import { STORES } from '../support/groups/group-test.ts';
 import { HOOK, pushing } from '../support/push/pushing.ts';

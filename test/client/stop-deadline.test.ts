@@ -5,7 +5,7 @@ import {
   SILENT_DEADLINE_MS,
   STOP_DEADLINE_MS,
   StopDeadline,
-} from '../../lib/client/stop-deadline.ts';
+} from '../../lib/client/shared/stop-deadline.ts';
 import { clientOf, interceptedFetch, offsets } from '../support/client/client-api.ts';
 import { endWithTest, groupOf, QUIET } from '../support/client/client-group-steps.ts';
 import { createManualTimer } from '../support/client/client-timers.ts';

@@ -1,7 +1,7 @@
 import { type } from 'arktype';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
-import { validateStored } from '../../lib/client/stored-dates.ts';
+import { validateStored } from '../../lib/client/shared/stored-dates.ts';
 
 const at = new Date(0);
 const text = at.toJSON();

@@ -1,7 +1,7 @@
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
-import { createTransport, streamPath } from '../../lib/client/transport.ts';
+import { createTransport, streamPath } from '../../lib/client/transport/transport.ts';
 import { createManualTimer } from '../support/client/client-timers.ts';
 import { settle } from '../support/manual-clock.ts';
 

@@ -17,7 +17,7 @@ import {
   type Stream,
   type SuperStream,
 } from '../../lib/client/connect.ts';
-import { pushEvent } from '../../lib/testing.ts';
+import { pushEvent } from '../../lib/testing/testing.ts';
 
 interface Order {
   readonly id: number;

@@ -8,7 +8,7 @@ import express from 'express';
 import fastify from 'fastify';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
-import { encodePayload, webhookHeaders } from '../../lib/http/push/payloads.ts';
+import { encodePayload, webhookHeaders } from '../../lib/protocols/http/push/payloads.ts';
 import { callOf, SECRET } from '../support/push/calls.ts';
 
 const BODY = '{"price": 1.50}';

@@ -1,7 +1,7 @@
 import { Hono } from 'hono';
 import { expect, test, vi } from 'vitest';
 import { connect, Nack } from '../../lib/client/connect.ts';
-import { encodePayload, webhookHeaders } from '../../lib/http/push/payloads.ts';
+import { encodePayload, webhookHeaders } from '../../lib/protocols/http/push/payloads.ts';
 import { callOf, SECRET } from '../support/push/calls.ts';
 
 const OTHER = `whsec_${Buffer.alloc(32, 9).toString('base64')}`;

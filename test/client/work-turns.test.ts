@@ -1,7 +1,7 @@
 /** A worker with `stopWhenIdle` under a rate per key, in virtual time. */
 import { describe, expect, vi } from 'vitest';
 import { Nack } from '../../lib/client/connect.ts';
-import { wait } from '../../lib/client/timer.ts';
+import { wait } from '../../lib/client/shared/timer.ts';
 import { clientOf, interceptedFetch } from '../support/client/client-api.ts';
 import { timerOf } from '../support/client/client-timers.ts';
 import { groupTest } from '../support/groups/group-test.ts';

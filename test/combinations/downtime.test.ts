@@ -1,14 +1,14 @@
 /** Every deadline that destroys data, through random stops, restores and wrong clocks, on each kind of host. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createAwsContext } from '../../lib/aws/create-context.ts';
-import { repairTable } from '../../lib/aws/restore/repair-table.ts';
 import { SERVER_PAUSE_MS_MAX } from '../../lib/core/uptime.ts';
-import { openFolder } from '../../lib/embedded/embedded-store.ts';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../lib/process/system-random.ts';
 import { runUptimeLoop } from '../../lib/services/maintenance/uptime-loop.ts';
+import { createAwsContext } from '../../lib/stores/aws/create-context.ts';
+import { repairTable } from '../../lib/stores/aws/restore/repair-table.ts';
+import { openFolder } from '../../lib/stores/embedded/embedded-store.ts';
+import { createLocalWaker } from '../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../lib/system/system-random.ts';
 import { runningApi } from '../amqp/broker.ts';
 import { startServer } from '../mqtt/broker.ts';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';

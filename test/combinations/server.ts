@@ -4,11 +4,11 @@ import { duplexPair } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import amqp from 'amqplib';
 import { vi } from 'vitest';
-import { Connection } from '../../lib/gateways/amqp/connection.ts';
-import { createGateway } from '../../lib/gateways/amqp/listener.ts';
-import { InputBudget } from '../../lib/gateways/shared/input-budget.ts';
 import type { PushCaller } from '../../lib/ports/push-caller.ts';
 import type { Random } from '../../lib/ports/random.ts';
+import { Connection } from '../../lib/protocols/amqp/connection.ts';
+import { createGateway } from '../../lib/protocols/amqp/listener.ts';
+import { InputBudget } from '../../lib/protocols/sockets/input-budget.ts';
 import { runGroupReviews } from '../../lib/services/groups/review-groups.ts';
 import { hostRunners } from '../../lib/services/push/start-runners.ts';
 import {

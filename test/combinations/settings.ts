@@ -2,8 +2,8 @@
 
 import { checkFairnessUpdate } from '../../lib/core/fairness/settings.ts';
 import { GROUP_FIELDS, parseGroup } from '../../lib/core/groups/parse-group.ts';
-import { type Field, mapFields } from '../../lib/core/log/field-table.ts';
 import { parseQueueSettings, QUEUE_FIELDS } from '../../lib/core/queues/queue-settings.ts';
+import { type Field, mapFields } from '../../lib/core/values/field-table.ts';
 import type { Row, Space } from './pairwise.ts';
 
 export const SOURCES = {

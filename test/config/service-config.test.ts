@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createAwsClients } from '../../lib/aws/sdk/aws-clients.ts';
-import { describeAwsStore, parseEndpoints } from '../../lib/config/service-config.ts';
+import { describeAwsStore, parseEndpoints } from '../../lib/server/config/service-config.ts';
+import { createAwsClients } from '../../lib/stores/aws/sdk/aws-clients.ts';
 
 const ENVIRONMENT = {
   AWS_ENDPOINT_URL: 'http://localhost:1',

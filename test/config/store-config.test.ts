@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest';
-import { parseLinger, parseMaintainEvery, parseStore } from '../../lib/config/store-config.ts';
+import {
+  parseLinger,
+  parseMaintainEvery,
+  parseStore,
+} from '../../lib/server/config/store-config.ts';
 
 const store = (flags: object = {}, environment: object = {}) =>
   parseStore({ flags: { ...flags }, environment: { ...environment } });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseConfig } from '../../lib/config/server-config.ts';
+import { parseConfig } from '../../lib/server/config/server-config.ts';
 
 const parse = (flags, environment = {}) => parseConfig({ flags, environment });
 

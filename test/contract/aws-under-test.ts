@@ -1,9 +1,9 @@
 /** The AWS store over any table and bucket. A restart opens a new instance, as another process would. */
-import { createAwsStore } from '../../lib/aws/aws-store.ts';
-import type { Objects } from '../../lib/aws/shared/objects.ts';
-import type { Table } from '../../lib/aws/shared/table.ts';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../lib/process/system-random.ts';
+import { createAwsStore } from '../../lib/stores/aws/aws-store.ts';
+import type { Objects } from '../../lib/stores/aws/shared/objects.ts';
+import type { Table } from '../../lib/stores/aws/shared/table.ts';
+import { createPrometheusMeter } from '../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../lib/system/system-random.ts';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
 import { createManualClock } from '../support/manual-clock.ts';

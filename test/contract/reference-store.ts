@@ -31,9 +31,9 @@ import {
   newStreamState,
   type StreamState,
 } from '../../lib/core/log/stream-state.ts';
-import { messageValues, withoutSkipped } from '../../lib/format/chunk-content.ts';
 import type { Catalog, StreamEntry } from '../../lib/ports/catalog.ts';
 import type { Append, StoredChunk } from '../../lib/ports/log-store.ts';
+import { messageValues, withoutSkipped } from '../../lib/stores/format/chunk-content.ts';
 import { cut, takeChunks } from './reference-chunks.ts';
 import { createReferenceExchanges, type ReferenceRecords } from './reference-exchanges.ts';
 import { createReferenceGroups, holdersOf, type ReferenceGroup } from './reference-groups.ts';

@@ -1,8 +1,8 @@
 /** Uses a store after its backup, and two restores of that backup, and compares the identifiers that they give out. */
 import { expect, test } from 'vitest';
-import { copyStore } from '../../lib/embedded/maintenance/copy-store.ts';
-import { reportedResult } from '../../lib/http/push/failure-report.ts';
-import { encodePayload } from '../../lib/http/push/payloads.ts';
+import { reportedResult } from '../../lib/protocols/http/push/failure-report.ts';
+import { encodePayload } from '../../lib/protocols/http/push/payloads.ts';
+import { copyStore } from '../../lib/stores/embedded/maintenance/copy-store.ts';
 import { createApi, START_MS } from '../support/api.ts';
 import { createManualClock } from '../support/manual-clock.ts';
 import { GROUP, HOOK, pushing, QUEUE, STREAM } from '../support/push/pushing.ts';

@@ -1,6 +1,6 @@
 /** Readers get ten messages, of which a backup has five. They then resume on the restored store, which has eight new ones. */
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { copyStore } from '../../lib/embedded/maintenance/copy-store.ts';
+import { copyStore } from '../../lib/stores/embedded/maintenance/copy-store.ts';
 import { createApi, START_MS } from '../support/api.ts';
 import { all, bodies, clientOf, fetchOf, take } from '../support/client/client-api.ts';
 import { createManualClock } from '../support/manual-clock.ts';

@@ -3,17 +3,17 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { createAwsContext } from '../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../lib/aws/maintenance/audit-store.ts';
-import { openFolder } from '../../lib/embedded/embedded-store.ts';
-import { openFolderAudit } from '../../lib/embedded/maintenance/audit-folder.ts';
+import { corruptError, LostMessages } from '../../lib/ports/store-error.ts';
+import { createAwsContext } from '../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../lib/stores/aws/maintenance/audit-store.ts';
+import { openFolder } from '../../lib/stores/embedded/embedded-store.ts';
+import { openFolderAudit } from '../../lib/stores/embedded/maintenance/audit-folder.ts';
 import {
   decodeSegmentFooter,
   decodeSegmentIndex,
-} from '../../lib/format/segments/segment-index.ts';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
-import { corruptError, LostMessages } from '../../lib/ports/store-error.ts';
-import { createSystemRandom } from '../../lib/process/system-random.ts';
+} from '../../lib/stores/format/segments/segment-index.ts';
+import { createPrometheusMeter } from '../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../lib/system/system-random.ts';
 import { openPackedStore } from '../embedded/segments/packed-store.ts';
 import { START_MS } from '../support/api.ts';
 import { openMemoryAws } from '../support/aws/memory-aws.ts';

@@ -2,11 +2,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openFolder, openMemory } from '../../lib/embedded/embedded-store.ts';
 import type { Catalog } from '../../lib/ports/catalog.ts';
 import type { LogStore } from '../../lib/ports/log-store.ts';
 import type { Maintenance } from '../../lib/ports/maintenance.ts';
 import type { StorePorts } from '../../lib/ports/store-ports.ts';
+import { openFolder, openMemory } from '../../lib/stores/embedded/embedded-store.ts';
 import { createManualClock, type ManualClock } from '../support/manual-clock.ts';
 import { createReferenceStore } from './reference-store.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { endOfDisuse, isAgeInDoubt, observeUptime } from '../../lib/core/uptime.ts';
-import { decodeUptime, encodeUptime } from '../../lib/format/stored-uptime.ts';
+import { decodeUptime, encodeUptime } from '../../lib/stores/format/stored-uptime.ts';
 import { seededRandom } from '../support/seeded-random.ts';
 
 const MINUTE = 60_000;

@@ -1,5 +1,5 @@
 /** Readers that compare every message with its expected bytes, and throw at the first difference. */
-import type { Message } from '../../lib/client/message.ts';
+import type { Message } from '../../lib/client/shared/message.ts';
 
 export interface CheckedReader {
   readonly name: string;

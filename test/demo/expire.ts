@@ -1,6 +1,6 @@
 /** Retention by schedule: a stream's first segment expires although nothing writes to the stream. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Target } from '../../lib/programs/smoke/target.ts';
+import type { Target } from '../../lib/cli/smoke/target.ts';
 import type { Quakes } from './quakes.ts';
 
 const MAX_AGE = '15s';

@@ -4,7 +4,7 @@
  * redriven once the handler is fixed.
  */
 import type { Client } from '../../lib/client/connect.ts';
-import type { Group } from '../../lib/client/group.ts';
+import type { Group } from '../../lib/client/resources/group.ts';
 import { parseQuake, type Quakes } from './quakes.ts';
 
 const MEMBERS = ['ada', 'bo', 'cy'];

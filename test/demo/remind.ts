@@ -3,8 +3,8 @@
  * once, in due order.
  */
 import { setTimeout as wait } from 'node:timers/promises';
+import type { Target } from '../../lib/cli/smoke/target.ts';
 import type { Client } from '../../lib/client/connect.ts';
-import type { Target } from '../../lib/programs/smoke/target.ts';
 import { parseQuake, type Quakes } from './quakes.ts';
 
 const STRONG = 4.8;

@@ -7,8 +7,8 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import type { Target } from '../../lib/cli/smoke/target.ts';
 import type { Client } from '../../lib/client/connect.ts';
-import type { Target } from '../../lib/programs/smoke/target.ts';
 import { distanceKm, parseQuake, type Quakes } from './quakes.ts';
 import { magnitudeValues, WATCH } from './watch.ts';
 

@@ -5,9 +5,9 @@
 import process from 'node:process';
 import { setTimeout as handle } from 'node:timers/promises';
 import { parseAddress } from '../../lib/cli/shared/address.ts';
+import { describeError } from '../../lib/cli/shared/interruption.ts';
+import { fetchFor } from '../../lib/cli/smoke/target.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { describeError } from '../../lib/programs/command.ts';
-import { fetchFor } from '../../lib/programs/smoke/target.ts';
 import { distanceKm, parseQuake } from './quakes.ts';
 import { WATCH, WATCHED } from './watch.ts';
 

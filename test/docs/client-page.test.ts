@@ -6,8 +6,8 @@ const ENTRIES = {
   'varve/client': 'lib/client/connect.ts',
   'varve/client/lambda': 'lib/client/lambda.ts',
   'varve/client/aws': 'lib/client/aws.ts',
-  'varve/testing': 'lib/testing.ts',
-  'varve/server': 'lib/cli/start-server.ts',
+  'varve/testing': 'lib/testing/testing.ts',
+  'varve/server': 'lib/testing/start-server.ts',
 };
 /** These have methods, but an application only passes them in. */
 const OPTIONS = ['DateLike', 'SigningDefaults', 'Timer'];

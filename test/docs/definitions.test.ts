@@ -2,11 +2,11 @@
 import ts from 'typescript';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import type { Sections } from '../../lib/cdk/definitions.ts';
-import { settingNotes } from '../../lib/cdk/setting-notes.ts';
-import { apiNames } from '../../lib/client/options.ts';
+import { apiNames } from '../../lib/client/shared/options.ts';
 import { SECTIONS } from '../../lib/core/policies/definitions.ts';
 import { parsePlain } from '../../lib/core/policies/plain-document.ts';
+import type { Sections } from '../../lib/deploy/cdk/definitions.ts';
+import { settingNotes } from '../../lib/deploy/cdk/setting-notes.ts';
 import { asFields } from '../../lib/wire/fields.ts';
 import { filesAtTop, filesBelow } from '../tidy/source-files.ts';
 

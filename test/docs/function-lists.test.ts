@@ -4,7 +4,7 @@ import { globSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { FUNCTIONS as CHECKED } from '../../lib/cli/stage/stage.ts';
+import { FUNCTIONS as CHECKED } from '../../lib/deploy/stage/stage.ts';
 import { guideBlock } from '../support/guide-block.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
@@ -31,7 +31,7 @@ test.for([
 
 test('PU3: push refuses the name of every function but assist, which a released target may have', () => {
   const refused = listIn(
-    'lib/http/push/allowed-targets.ts',
+    'lib/protocols/http/push/allowed-targets.ts',
     /(?<=OWN_FUNCTION = .*\(\?:).*/,
     /\w+/g,
   );

@@ -1,5 +1,5 @@
 /** Renders the OpenAPI document as docs/reference/http.md. */
-import { defaultOf } from '../../lib/http/openapi/body-schema.ts';
+import { defaultOf } from '../../lib/protocols/http/openapi/body-schema.ts';
 
 const nameOf = ({ $ref }) => $ref.split('/').at(-1);
 const code = (value) => `\`${typeof value === 'string' && value ? value : JSON.stringify(value)}\``;

@@ -8,7 +8,7 @@ import { get } from 'node:https';
 import { exportJWK } from 'jose';
 import { Provider } from 'oidc-provider';
 import { expect, onTestFinished, test } from 'vitest';
-import { parseConfig } from '../../lib/config/server-config.ts';
+import { parseConfig } from '../../lib/server/config/server-config.ts';
 import { startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { bearer, KEY, TOKEN_SETTINGS } from '../support/tokens.ts';

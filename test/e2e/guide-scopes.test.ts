@@ -5,7 +5,7 @@ import { basename, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, expect, test } from 'vitest';
 import { type Client, connect } from '../../lib/client/connect.ts';
-import { pushEvent } from '../../lib/testing.ts';
+import { pushEvent } from '../../lib/testing/testing.ts';
 import { runCli } from '../support/cli.ts';
 import { IS_FULL } from '../support/full-run.ts';
 import { type ServerProcess, startServerProcess } from '../support/server-process.ts';

@@ -1,8 +1,8 @@
 /** Compares a running server's metrics with the documented list. */
 import { expect, test } from 'vitest';
-import { createAwsMetrics } from '../../lib/aws/sdk/aws-metrics.ts';
-import { createStoreMetrics, showLayout } from '../../lib/aws/store-metrics.ts';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
+import { createAwsMetrics } from '../../lib/stores/aws/sdk/aws-metrics.ts';
+import { createStoreMetrics, showLayout } from '../../lib/stores/aws/store-metrics.ts';
+import { createPrometheusMeter } from '../../lib/system/prometheus-meter.ts';
 import { parseExposition } from '../support/http/exposition.ts';
 import { startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';

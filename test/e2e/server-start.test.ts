@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
-import { APPLICATION_ID } from '../../lib/embedded/sqlite/schema.ts';
+import { APPLICATION_ID } from '../../lib/stores/embedded/sqlite/schema.ts';
 import { SERVER_ENTRY, startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 

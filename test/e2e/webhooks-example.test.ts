@@ -38,7 +38,7 @@ test('LR12: the webhook example needs a text id, names the cause of a failure, a
   const example = await startWebhookExample(url);
   const failureWith = async (customers: string) => {
     const program = `
-      import { rejectionOf } from ${JSON.stringify(import.meta.resolve('../../lib/client/nack.ts'))};
+      import { rejectionOf } from ${JSON.stringify(import.meta.resolve('../../lib/client/work/nack.ts'))};
       import { send } from './send.ts';
       const event = { key: 'ada', json: () => ({ id: 'a' }), text: () => '{}' };
       await send(event, new AbortController()).catch((error) => console.log(JSON.stringify(rejectionOf(error))));`;

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { FilterPart, GeoPoint, MessageFilter } from '../../lib/core/filter/filter.ts';
-import { createBlockFilter } from '../../lib/format/segments/block-filter.ts';
-import type { BlockSummary } from '../../lib/format/segments/block-summary.ts';
-import { SummaryBuilder } from '../../lib/format/segments/summary-builder.ts';
+import { createBlockFilter } from '../../lib/stores/format/segments/block-filter.ts';
+import type { BlockSummary } from '../../lib/stores/format/segments/block-summary.ts';
+import { SummaryBuilder } from '../../lib/stores/format/segments/summary-builder.ts';
 import { encodeRecords } from '../../lib/wire/record.ts';
 
 type Headers = Readonly<Record<string, unknown>>;

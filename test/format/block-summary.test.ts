@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
 import {
   type BlockSummary,
   decodeBlockSummary,
@@ -8,8 +8,8 @@ import {
   mayContainHeader,
   mayContainKey,
   mayContainValue,
-} from '../../lib/format/segments/block-summary.ts';
-import { SummaryBuilder } from '../../lib/format/segments/summary-builder.ts';
+} from '../../lib/stores/format/segments/block-summary.ts';
+import { SummaryBuilder } from '../../lib/stores/format/segments/summary-builder.ts';
 import { encodeRecords, type WireRecord } from '../../lib/wire/record.ts';
 import { VarintReader } from '../../lib/wire/varint.ts';
 import { wireRecord } from '../support/wire-records.ts';

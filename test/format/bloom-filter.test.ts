@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { BloomBuilder, mayContain } from '../../lib/format/segments/bloom-filter.ts';
+import { BloomBuilder, mayContain } from '../../lib/stores/format/segments/bloom-filter.ts';
 
 function bloomOf(entries: Iterable<string | Uint8Array>): Uint8Array {
   const builder = new BloomBuilder();

@@ -1,4 +1,4 @@
-import type { SegmentChunk } from '../../lib/format/segments/segment-block.ts';
+import type { SegmentChunk } from '../../lib/stores/format/segments/segment-block.ts';
 import { batchOf } from '../support/batches.ts';
 import { noise } from '../support/noise.ts';
 import { packSegment, readSegmentIndex } from '../support/segment-objects.ts';

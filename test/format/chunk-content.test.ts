@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { bytesFrom, withoutFirst, withoutSkipped } from '../../lib/format/chunk-content.ts';
+import { bytesFrom, withoutFirst, withoutSkipped } from '../../lib/stores/format/chunk-content.ts';
 import { batchOf } from '../support/batches.ts';
 
 const BATCH = { ...batchOf('a', 'bb', 'ccc'), jsonChecked: true };

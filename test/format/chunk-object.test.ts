@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { decodeChunkObject, encodeChunkObject } from '../../lib/format/chunk-object.ts';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
+import { decodeChunkObject, encodeChunkObject } from '../../lib/stores/format/chunk-object.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
 import { batchOf } from '../support/batches.ts';
 
 const PARTS = [

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { crc32, zstdCompressSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type ChunkContent, decodeChunk, encodeChunk } from '../../lib/format/chunk.ts';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
+import { type ChunkContent, decodeChunk, encodeChunk } from '../../lib/stores/format/chunk.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
 import { noise } from '../support/noise.ts';
 
 const decode = (chunk: Uint8Array) => decodeChunk(chunk, 'chunk at 7');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createBlockFilter } from '../../lib/format/segments/block-filter.ts';
-import { SummaryBuilder } from '../../lib/format/segments/summary-builder.ts';
+import { createBlockFilter } from '../../lib/stores/format/segments/block-filter.ts';
+import { SummaryBuilder } from '../../lib/stores/format/segments/summary-builder.ts';
 import { encodeRecords } from '../../lib/wire/record.ts';
 
 test('IN2 F7: a packed block is not skipped for an HTTP header in another letter case', () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { streamId } from '../../lib/core/log/ids.ts';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
-import { keyIndexName, parseKeyIndexName } from '../../lib/format/object-key.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
+import { keyIndexName, parseKeyIndexName } from '../../lib/stores/format/object-key.ts';
 import {
   bucketOf,
   decodeKeyIndex,
@@ -10,8 +10,8 @@ import {
   fitsEntry,
   KeyIndexBuilder,
   placesIn,
-} from '../../lib/format/segments/key-index.ts';
-import { encodeUlid } from '../../lib/format/ulid.ts';
+} from '../../lib/stores/format/segments/key-index.ts';
+import { encodeUlid } from '../../lib/stores/format/ulid.ts';
 
 const ULID = encodeUlid(1_000, 'ab'.repeat(16));
 const HASH = 0xffff_f805;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { valueKey } from '../../lib/core/log/deduplication.ts';
-import { messageValues } from '../../lib/format/chunk-content.ts';
+import { messageValues } from '../../lib/stores/format/chunk-content.ts';
 import { encodeRecords } from '../../lib/wire/record.ts';
 
 /** Builds one message for each headers text. `undefined` means no headers. */

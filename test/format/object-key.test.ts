@@ -8,8 +8,8 @@ import {
   segmentObjectName,
   segmentPrefix,
   streamPrefix,
-} from '../../lib/format/object-key.ts';
-import { encodeUlid } from '../../lib/format/ulid.ts';
+} from '../../lib/stores/format/object-key.ts';
+import { encodeUlid } from '../../lib/stores/format/ulid.ts';
 
 const KEY = {
   streamId: streamId('000102030405060708090a0b0c0d0e0f'),

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { firstOf, type OffsetRuns, runOf, runsOf } from '../../lib/core/groups/offset-runs.ts';
-import { encodeOffsetSet, readOffsetSet } from '../../lib/format/offset-set.ts';
+import { encodeOffsetSet, readOffsetSet } from '../../lib/stores/format/offset-set.ts';
 import { VarintReader } from '../../lib/wire/varint.ts';
 import { someRuns } from '../support/groups/delivery-values.ts';
 

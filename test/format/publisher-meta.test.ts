@@ -1,7 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
-import { decodePublisherMeta, encodePublisherMeta } from '../../lib/format/publisher-meta.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
+import {
+  decodePublisherMeta,
+  encodePublisherMeta,
+} from '../../lib/stores/format/publisher-meta.ts';
 
 test('publisher metadata round-trips', () => {
   const metas = fc.record({

@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
-import { decodeRunRefs, encodeRunRefs, type RunRefs } from '../../lib/format/run-refs.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
+import { decodeRunRefs, encodeRunRefs, type RunRefs } from '../../lib/stores/format/run-refs.ts';
 
 const decode = (encoded: Uint8Array) => decodeRunRefs(encoded, 'run at 7');
 

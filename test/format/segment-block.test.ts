@@ -1,14 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { crc32, zstdCompressSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
-import { BlockBuilder } from '../../lib/format/segments/block-builder.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
+import { BlockBuilder } from '../../lib/stores/format/segments/block-builder.ts';
 import {
   decodeBlockAt,
   decodeSegmentBlock,
   type SegmentChunk,
-} from '../../lib/format/segments/segment-block.ts';
-import { encodeSegmentIndex, type SegmentBlock } from '../../lib/format/segments/segment-index.ts';
+} from '../../lib/stores/format/segments/segment-block.ts';
+import {
+  encodeSegmentIndex,
+  type SegmentBlock,
+} from '../../lib/stores/format/segments/segment-index.ts';
 import { varintBytes, writeVarint } from '../../lib/wire/varint.ts';
 import { batchOf } from '../support/batches.ts';
 import { atOffsets, contentOf, readSegment, readSegmentIndex } from '../support/segment-objects.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { SegmentBuilder } from '../../lib/format/segments/segment-builder.ts';
+import { SegmentBuilder } from '../../lib/stores/format/segments/segment-builder.ts';
 import { batchOf } from '../support/batches.ts';
 import {
   atOffsets,

@@ -1,13 +1,13 @@
 import { crc32 } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
 import {
   decodeSegmentFooter,
   decodeSegmentIndex,
   encodeSegmentIndex,
   SEGMENT_FOOTER_BYTES,
   type SegmentBlock,
-} from '../../lib/format/segments/segment-index.ts';
+} from '../../lib/stores/format/segments/segment-index.ts';
 import { batchOf } from '../support/batches.ts';
 import { packSegment, readSegment } from '../support/segment-objects.ts';
 

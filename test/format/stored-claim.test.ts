@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { equalClaims } from '../../lib/core/groups/group-change.ts';
 import { NO_REQUEST } from '../../lib/core/groups/group-state.ts';
 import { runOf } from '../../lib/core/groups/offset-runs.ts';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
-import { decodeClaim, encodeClaim } from '../../lib/format/stored-claim.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
+import { decodeClaim, encodeClaim } from '../../lib/stores/format/stored-claim.ts';
 import { at } from '../support/batches.ts';
 import { someClaim } from '../support/groups/delivery-values.ts';
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { equalRows } from '../../lib/core/groups/group-change.ts';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
-import { decodeRow, encodeRow } from '../../lib/format/stored-row.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
+import { decodeRow, encodeRow } from '../../lib/stores/format/stored-row.ts';
 import { someRow } from '../support/groups/delivery-values.ts';
 
 test('a row round-trips', () => {

@@ -1,8 +1,8 @@
 /** The stored lines of fair delivery. */
 import { expect, test } from 'vitest';
 import { keyHash } from '../../lib/core/fairness/lines.ts';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
-import { decodeTurns, encodeTurns } from '../../lib/format/stored-turns.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
+import { decodeTurns, encodeTurns } from '../../lib/stores/format/stored-turns.ts';
 
 const TURNS = {
   scanMs: 9,

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
-import { decodeTailRef, encodeTailRef } from '../../lib/format/tail-ref.ts';
-import { encodeUlid } from '../../lib/format/ulid.ts';
+import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
+import { decodeTailRef, encodeTailRef } from '../../lib/stores/format/tail-ref.ts';
+import { encodeUlid } from '../../lib/stores/format/ulid.ts';
 
 const ulid = encodeUlid(1_795_946_400_000, '00112233445566778899');
 const REF = { ulid, count: 100, bytes: 262_144, timeMs: 1_795_946_400_003, opensSegment: false };

@@ -8,7 +8,7 @@ import {
   parseUlid,
   ulidOf,
   ulidTimeMs,
-} from '../../lib/format/ulid.ts';
+} from '../../lib/stores/format/ulid.ts';
 
 const TIME_MAX = 2 ** 48 - 1;
 const ulids = fc

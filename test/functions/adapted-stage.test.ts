@@ -10,7 +10,7 @@ import {
   Tags,
 } from 'aws-cdk-lib';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Varve } from '../../lib/cdk/varve.ts';
+import { Varve } from '../../lib/deploy/cdk/varve.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { TEMPLATE } from './small-template.ts';
 

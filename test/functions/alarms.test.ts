@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { parse } from 'yaml';
-import { DEFAULT_SETTINGS } from '../../lib/config/stage-settings.ts';
+import { DEFAULT_SETTINGS } from '../../lib/deploy/stage-settings.ts';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
 import { builtFunctions } from '../support/lambda/built-functions.ts';

@@ -36,7 +36,9 @@ test('no bundle contains tests, scripts or the embedded store', () => {
   const inputs = Object.keys(metafile.inputs);
 
   expect(
-    inputs.filter((input) => /^(?:test|scripts)\/|lib\/embedded\/.*(?:sqlite|writer)/.test(input)),
+    inputs.filter((input) =>
+      /^(?:test|scripts)\/|lib\/stores\/embedded\/.*(?:sqlite|writer)/.test(input),
+    ),
   ).toEqual([]);
 });
 

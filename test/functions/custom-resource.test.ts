@@ -1,7 +1,7 @@
 /** The custom resource of `varve/cdk`, and the check of definitions at synthesis. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { definitionErrors } from '../../lib/cdk/definitions.ts';
+import { definitionErrors } from '../../lib/deploy/cdk/definitions.ts';
 import { runs } from '../support/property-runs.ts';
 import { createStack, targetsOf } from './fake-stack.ts';
 

@@ -1,13 +1,13 @@
 /** The deliver function's timing: it keeps running for messages that are due soon, and is woken for new ones. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { deliverMessages } from '../../functions/deliver-messages.ts';
-import { InvokeRefused } from '../../lib/aws/shared/retry-invoke.ts';
-import { wakeKey } from '../../lib/aws/shared/table-key.ts';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../lib/process/system-random.ts';
 import { createComponents } from '../../lib/services/create-components.ts';
 import { createLogMetrics } from '../../lib/services/shared/log-metrics.ts';
+import { InvokeRefused } from '../../lib/stores/aws/shared/retry-invoke.ts';
+import { wakeKey } from '../../lib/stores/aws/shared/table-key.ts';
+import { createLocalWaker } from '../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../lib/system/system-random.ts';
 import { append, createStream, publish, STREAM } from '../contract/contract-steps.ts';
 import { bodiesIn, holding } from '../contract/delayed/timer-steps.ts';
 import { createGroupSteps } from '../contract/groups/group-steps.ts';

@@ -2,7 +2,7 @@
 import process from 'node:process';
 import timers from 'node:timers/promises';
 import { expect, vi } from 'vitest';
-import { handler } from '../../lib/cdk/apply-definitions.ts';
+import { handler } from '../../lib/deploy/cdk/apply-definitions.ts';
 import { createApi } from '../support/api.ts';
 import { createFetchApp } from '../support/http/fetch-app.ts';
 

@@ -1,8 +1,8 @@
 /** The built API function behind a Function URL, with streamed responses from one instance. */
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ROUTES } from '../../lib/http/app.ts';
-import { buildDocument } from '../../lib/http/openapi/build-document.ts';
+import { ROUTES } from '../../lib/protocols/http/app.ts';
+import { buildDocument } from '../../lib/protocols/http/openapi/build-document.ts';
 import { call, jsonOf, serveFunction } from '../support/lambda/function-front.ts';
 import type { RunningFront } from '../support/lambda/lambda-runtime.ts';
 import { createEventReader } from '../support/read/event-reader.ts';

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { Annotations, App, aws_iam as iam, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { VarveStage } from '../../lib/cdk/stage.ts';
+import { VarveStage } from '../../lib/deploy/cdk/stage.ts';
 import { createStack, UPDATED } from './fake-stack.ts';
 import { addFunction, definitionsIn, releasedApp } from './released-app.ts';
 import RELEASED from './released-templates.json' with { type: 'json' };
@@ -125,7 +125,9 @@ test('CDK4: a note can be acknowledged', () => {
 });
 
 test('CDK4: the construct annotates in one place, apart from the warning of a new parameter value', () => {
-  const sources = readdirSync('lib/cdk').map((name) => readFileSync(`lib/cdk/${name}`, 'utf8'));
+  const sources = readdirSync('lib/deploy/cdk').map((name) =>
+    readFileSync(`lib/deploy/cdk/${name}`, 'utf8'),
+  );
 
   expect(sources.join().match(/\.add(?:Info|Warning|Error|Deprecation)\w*/g)).toEqual([
     '.addInfoV2',

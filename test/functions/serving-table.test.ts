@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { App, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Varve } from '../../lib/cdk/varve.ts';
-import { VERSION } from '../../lib/version.ts';
+import { VERSION } from '../../lib/core/version.ts';
+import { Varve } from '../../lib/deploy/cdk/varve.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { TEMPLATE } from './small-template.ts';
 

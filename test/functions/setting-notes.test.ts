@@ -1,7 +1,7 @@
 /** The construct's check of filters and stream settings at synthesis. */
 import { expect, test } from 'vitest';
-import type { Sections } from '../../lib/cdk/definitions.ts';
-import { settingNotes } from '../../lib/cdk/setting-notes.ts';
+import type { Sections } from '../../lib/deploy/cdk/definitions.ts';
+import { settingNotes } from '../../lib/deploy/cdk/setting-notes.ts';
 
 const TOKEN = 'Token[1]';
 const notes = (sections: Sections) => settingNotes(sections, (value) => value === TOKEN);

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { App, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Varve } from '../../lib/cdk/varve.ts';
+import { Varve } from '../../lib/deploy/cdk/varve.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { TEMPLATE } from './small-template.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { unknownNameNotes } from '../../lib/cdk/unknown-names.ts';
+import { unknownNameNotes } from '../../lib/deploy/cdk/unknown-names.ts';
 
 const isToken = (value) => value === 'TOKEN';
 

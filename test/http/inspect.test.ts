@@ -1,8 +1,8 @@
 /** The permission to look at everything in a scope, and to change nothing. */
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { ROUTES } from '../../lib/http/app.ts';
+import { ROUTES } from '../../lib/protocols/http/app.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { runCli } from '../support/cli.ts';
 import { sign, TOKEN_SETTINGS } from '../support/tokens.ts';
 

@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest';
 import { MQTT_STREAM } from '../../lib/core/log/ids.ts';
 import { SERVER_PAUSE_MS_MAX } from '../../lib/core/uptime.ts';
-import { openMemory } from '../../lib/embedded/embedded-store.ts';
-import { createLocalWaker } from '../../lib/process/local-waker.ts';
+import { openMemory } from '../../lib/stores/embedded/embedded-store.ts';
+import { createLocalWaker } from '../../lib/system/local-waker.ts';
 import { runningApi } from '../amqp/broker.ts';
 import type { LocalApi } from '../support/api.ts';
 import { ok } from '../support/queues/queue-steps.ts';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { createAwsSmallItems } from '../../lib/aws/small-items/aws-small-items.ts';
-import { parseConfig } from '../../lib/config/server-config.ts';
-import { createSystemRandom } from '../../lib/process/system-random.ts';
+import { parseConfig } from '../../lib/server/config/server-config.ts';
+import { createAwsSmallItems } from '../../lib/stores/aws/small-items/aws-small-items.ts';
+import { createSystemRandom } from '../../lib/system/system-random.ts';
 import { numbers } from '../amqp/broker.ts';
 import { createApi, START_MS } from '../support/api.ts';
 import { createManualClock } from '../support/manual-clock.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { generate } from 'mqtt-packet';
 import { describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { PacketReader } from '../../lib/gateways/mqtt/packets.ts';
+import { PacketReader } from '../../lib/protocols/mqtt/packets.ts';
 import { runningApi, until } from '../amqp/broker.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { requireTokens, sign } from '../support/tokens.ts';

@@ -1,9 +1,9 @@
 /** Shared subscriptions: delivery, and the life of a group. */
 import { describe, expect, test } from 'vitest';
-import { createPollingWaker } from '../../lib/aws/read/polling-waker.ts';
-import { createLocalWaker } from '../../lib/process/local-waker.ts';
 import { holdGroupQueue } from '../../lib/services/mqtt/group-queue.ts';
 import { inWaves } from '../../lib/services/shared/in-waves.ts';
+import { createPollingWaker } from '../../lib/stores/aws/read/polling-waker.ts';
+import { createLocalWaker } from '../../lib/system/local-waker.ts';
 import { numbers, passSeconds, runningApi, until } from '../amqp/broker.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { requireTokens, sign } from '../support/tokens.ts';

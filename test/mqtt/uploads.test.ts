@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Uploads } from '../../lib/gateways/mqtt/uploads.ts';
+import { Uploads } from '../../lib/protocols/mqtt/uploads.ts';
 import { createManualClock } from '../support/manual-clock.ts';
 
 function crowd(length) {

@@ -1,6 +1,6 @@
 import { generate } from 'mqtt-packet';
 import { describe, expect, test } from 'vitest';
-import { connectionJson } from '../../lib/http/management/management-json.ts';
+import { connectionJson } from '../../lib/protocols/http/management/management-json.ts';
 import { passSeconds, runningApi, until } from '../amqp/broker.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { requireTokens, sign } from '../support/tokens.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { SERVER_PAUSE_MS_MAX } from '../../lib/core/uptime.ts';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
 import { unavailableError } from '../../lib/ports/store-error.ts';
 import { runUptimeLoop } from '../../lib/services/maintenance/uptime-loop.ts';
+import { createPrometheusMeter } from '../../lib/system/prometheus-meter.ts';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
 import { interceptTable } from '../simulation/scenarios/intercept.ts';

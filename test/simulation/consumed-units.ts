@@ -1,5 +1,5 @@
 /** DynamoDB capacity: a write unit per KB of the larger of the old and new item, and a read unit per 4 KB. */
-import type { Item, Table } from '../../lib/aws/shared/table.ts';
+import type { Item, Table } from '../../lib/stores/aws/shared/table.ts';
 import { itemBytes } from './expressions/item-size.ts';
 
 const WRITE_UNIT_BYTES = 1024;

@@ -1,5 +1,5 @@
 /** One process's view of the bucket. Requests are copied when sent, and are subject to faults. */
-import type { Objects } from '../../lib/aws/shared/objects.ts';
+import type { Objects } from '../../lib/stores/aws/shared/objects.ts';
 import type { ListQuery, MemoryObjects } from './memory-objects.ts';
 import { createNetwork, type NetworkParts } from './network.ts';
 import { inPieces } from './pieces.ts';

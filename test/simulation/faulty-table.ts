@@ -1,5 +1,10 @@
 /** One process's view of the table. Requests are copied when sent, and are subject to faults. */
-import type { ItemKey, QueryRequest, ResendPolicy, Table } from '../../lib/aws/shared/table.ts';
+import type {
+  ItemKey,
+  QueryRequest,
+  ResendPolicy,
+  Table,
+} from '../../lib/stores/aws/shared/table.ts';
 import { keyOf } from './expressions/plan-write.ts';
 import { checkManyKeys } from './many-keys.ts';
 import type { MemoryTable } from './memory-table.ts';

@@ -1,5 +1,5 @@
 /** Validates the keys of a batch read. */
-import type { ItemKey } from '../../lib/aws/shared/table.ts';
+import type { ItemKey } from '../../lib/stores/aws/shared/table.ts';
 import { canonicalText } from './canonical-text.ts';
 import { ValidationException } from './expressions/validation-exception.ts';
 

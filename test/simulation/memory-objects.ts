@@ -1,5 +1,5 @@
 /** An in-memory bucket that behaves like S3 and counts calls. It injects no faults. */
-import type { ObjectPage, Objects } from '../../lib/aws/shared/objects.ts';
+import type { ObjectPage, Objects } from '../../lib/stores/aws/shared/objects.ts';
 import { createTextOrderedMap } from './text-order.ts';
 
 /** Tables compete for these names, and the first write wins. */

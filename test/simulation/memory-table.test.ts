@@ -1,6 +1,6 @@
 /** Results, effects and costs of the in-memory table. */
 import { describe, expect, test } from 'vitest';
-import type { Item, Table, TransactionStep } from '../../lib/aws/shared/table.ts';
+import type { Item, Table, TransactionStep } from '../../lib/stores/aws/shared/table.ts';
 import { B, BS, L, N, S } from './expressions/expression-case.ts';
 import { createMemoryTable } from './memory-table.ts';
 

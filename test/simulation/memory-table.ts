@@ -10,7 +10,7 @@ import type {
   TransactionResult,
   TransactionStep,
   WriteResult,
-} from '../../lib/aws/shared/table.ts';
+} from '../../lib/stores/aws/shared/table.ts';
 import { digest } from './canonical-text.ts';
 import { type OperationCost, pageUnits, readUnits, total, writeUnits } from './consumed-units.ts';
 import { checkedKey, keyOf, planWrite } from './expressions/plan-write.ts';

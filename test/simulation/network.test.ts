@@ -1,7 +1,7 @@
 /** Forces each network fault, and checks what the caller sees and when the write takes effect. */
 import { describe, expect, test } from 'vitest';
-import type { Table, TransactionStep } from '../../lib/aws/shared/table.ts';
 import { StoreError } from '../../lib/ports/store-error.ts';
+import type { Table, TransactionStep } from '../../lib/stores/aws/shared/table.ts';
 import { N, S } from './expressions/expression-case.ts';
 import { CALM, type Faults } from './faults.ts';
 import { createWorld, type Process, type World } from './world.ts';

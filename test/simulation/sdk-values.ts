@@ -1,6 +1,6 @@
 /** Converts values and names to and from the AWS SDK's form. */
 import type { AttributeValue } from '@aws-sdk/client-dynamodb';
-import type { Attribute, Item } from '../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../lib/stores/aws/shared/table.ts';
 
 type SdkItem = { [name: string]: AttributeValue };
 

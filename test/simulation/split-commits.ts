@@ -3,7 +3,12 @@
  * which is what the oracle checks. Until an item commits, reads through this view still return its
  * previous value, and writes and transactional reads of it conflict.
  */
-import type { Item, ItemKey, QueryRequest, TransactionStep } from '../../lib/aws/shared/table.ts';
+import type {
+  Item,
+  ItemKey,
+  QueryRequest,
+  TransactionStep,
+} from '../../lib/stores/aws/shared/table.ts';
 import { keyOf } from './expressions/plan-write.ts';
 import { storedItem } from './expressions/stored-form.ts';
 import type { MemoryTable } from './memory-table.ts';

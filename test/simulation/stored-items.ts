@@ -1,5 +1,5 @@
 /** Stores items by key, and queries a partition in pages. */
-import type { Item, ItemKey, QueryPage, QueryRequest } from '../../lib/aws/shared/table.ts';
+import type { Item, ItemKey, QueryPage, QueryRequest } from '../../lib/stores/aws/shared/table.ts';
 import { compareText } from './expressions/attribute-order.ts';
 import { itemBytes } from './expressions/item-size.ts';
 import { checkedKey } from './expressions/plan-write.ts';

@@ -1,6 +1,6 @@
 /** Transactions on the in-memory table are atomic, and idempotent per token. */
 import { expect, test } from 'vitest';
-import type { Item, TransactionStep } from '../../lib/aws/shared/table.ts';
+import type { Item, TransactionStep } from '../../lib/stores/aws/shared/table.ts';
 import { M, N, S } from './expressions/expression-case.ts';
 import { createMemoryTable } from './memory-table.ts';
 

@@ -1,5 +1,9 @@
 /** Validates transactions and applies them atomically. */
-import type { Item, TransactionResult, TransactionStep } from '../../lib/aws/shared/table.ts';
+import type {
+  Item,
+  TransactionResult,
+  TransactionStep,
+} from '../../lib/stores/aws/shared/table.ts';
 import { total, writeUnits } from './consumed-units.ts';
 import { itemBytes } from './expressions/item-size.ts';
 import { keyOf, planWrite, type WritePlan } from './expressions/plan-write.ts';

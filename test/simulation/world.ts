@@ -2,10 +2,11 @@
  * A seeded world: one table, one bucket, and processes with their own clocks, randomness and faults. Everything
  * happens in steps that the seed determines.
  */
-import type { Objects } from '../../lib/aws/shared/objects.ts';
-import type { Table } from '../../lib/aws/shared/table.ts';
+
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Random } from '../../lib/ports/random.ts';
+import type { Objects } from '../../lib/stores/aws/shared/objects.ts';
+import type { Table } from '../../lib/stores/aws/shared/table.ts';
 import type { Actor } from './actor.ts';
 import { createChance } from './chance.ts';
 import { type Faults, STORM } from './faults.ts';

@@ -4,10 +4,14 @@ import { connect } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { test as base, expect, onTestFinished } from 'vitest';
-import { InputBudget } from '../../lib/gateways/shared/input-budget.ts';
-import { encodeFrame, FieldReader, FrameSplitter } from '../../lib/gateways/stream/codec/frames.ts';
-import { COMMANDS, KEY, RESPONSE } from '../../lib/gateways/stream/codec/protocol.ts';
-import { listenStream } from '../../lib/gateways/stream/listener.ts';
+import { InputBudget } from '../../lib/protocols/sockets/input-budget.ts';
+import {
+  encodeFrame,
+  FieldReader,
+  FrameSplitter,
+} from '../../lib/protocols/stream/codec/frames.ts';
+import { COMMANDS, KEY, RESPONSE } from '../../lib/protocols/stream/codec/protocol.ts';
+import { listenStream } from '../../lib/protocols/stream/listener.ts';
 import { Presence } from '../../lib/services/subscriptions/presence.ts';
 import { runningApi, until } from '../amqp/broker.ts';
 import { createFaultyStore } from '../support/faulty-store.ts';

@@ -1,6 +1,6 @@
 import { test as base, expect } from 'vitest';
-import { encodeFrame } from '../../lib/gateways/stream/codec/frames.ts';
-import { CODE } from '../../lib/gateways/stream/codec/protocol.ts';
+import { encodeFrame } from '../../lib/protocols/stream/codec/frames.ts';
+import { CODE } from '../../lib/protocols/stream/codec/protocol.ts';
 import { passSeconds, runningApi, until } from '../amqp/broker.ts';
 import { requireTokens, sign } from '../support/tokens.ts';
 import { PASSWORD, requireUsers } from '../support/users.ts';

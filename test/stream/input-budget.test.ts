@@ -1,7 +1,7 @@
 /** The limits that the stream and AMQP listeners of a server share. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { InputBudget } from '../../lib/gateways/shared/input-budget.ts';
+import { InputBudget } from '../../lib/protocols/sockets/input-budget.ts';
 import {
   drain,
   numbers,

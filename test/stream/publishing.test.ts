@@ -1,6 +1,6 @@
 import { test as base, describe, expect } from 'vitest';
-import { decompress } from '../../lib/gateways/stream/codec/decompress.ts';
 import { StoreError } from '../../lib/ports/store-error.ts';
+import { decompress } from '../../lib/protocols/stream/codec/decompress.ts';
 import { until } from '../amqp/broker.ts';
 import { onFaultyStore, publishFrame, test, withStream } from './client.ts';
 import {

@@ -12,7 +12,7 @@ const LIB = join(import.meta.dirname, '../../lib');
 function setup({ onResolve, onLoad }: PluginBuild): void {
   // It builds the console from the files beside it.
   onResolve({ filter: /\/console-page\.ts$/ }, () => ({
-    path: join(LIB, 'console-page.ts'),
+    path: join(LIB, 'protocols/http/system/console-page.ts'),
     external: true,
   }));
   onLoad({ filter: /\/(?:packer|thread-writer)\.ts$/ }, async ({ path }) => ({
@@ -27,9 +27,9 @@ function setup({ onResolve, onLoad }: PluginBuild): void {
 await build({
   absWorkingDir: LIB,
   entryPoints: [
-    'server.ts',
-    'embedded/writer/writer-thread.ts',
-    'embedded/segments/packer-thread.ts',
+    'server/server.ts',
+    'stores/embedded/writer/writer-thread.ts',
+    'stores/embedded/segments/packer-thread.ts',
   ],
   entryNames: '[name]',
   outdir: process.argv[2],

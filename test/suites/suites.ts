@@ -3,7 +3,7 @@ import { relative } from 'node:path';
 
 /** The files of `npm test`, unless their names end in `.slow.test.ts` or `.full.test.ts`. */
 export const QUICK_FILES = [
-  'test/{core,wire,format,config,process,tidy,conformance}/**/*.test.ts',
+  'test/{core,wire,format,config,system,tidy,conformance}/**/*.test.ts',
   'test/{e2e/main-job,amqp/publishing,mqtt/messages,stream/messages,cli/apply}.test.ts',
 ];
 

@@ -1,5 +1,5 @@
 /** Encodes the properties of an AMQP content header. */
-import { PropertyList } from '../../lib/gateways/amqp/codec/frames.ts';
+import { PropertyList } from '../../lib/protocols/amqp/codec/frames.ts';
 
 export function encodeProperties({ headers, ...others }) {
   const list = new PropertyList();

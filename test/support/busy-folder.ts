@@ -2,11 +2,11 @@
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { PACK_BYTES_MIN } from '../../lib/embedded/segments/segment-table.ts';
-import { openDatabase } from '../../lib/embedded/sqlite/database.ts';
-import { createLogWriter } from '../../lib/embedded/writer/log-writer.ts';
 import type { Batch } from '../../lib/ports/log-store.ts';
 import { inWaves } from '../../lib/services/shared/in-waves.ts';
+import { PACK_BYTES_MIN } from '../../lib/stores/embedded/segments/segment-table.ts';
+import { openDatabase } from '../../lib/stores/embedded/sqlite/database.ts';
+import { createLogWriter } from '../../lib/stores/embedded/writer/log-writer.ts';
 import { batchOf, batchWith, idOf, streamName } from './batches.ts';
 import { noise } from './noise.ts';
 

@@ -1,10 +1,10 @@
 /** Opens either real store implementation on in-memory storage. */
 import { DatabaseSync } from 'node:sqlite';
-import { createAwsStore } from '../../lib/aws/aws-store.ts';
-import type { OpenedStore } from '../../lib/config/open-store.ts';
-import { openMemory } from '../../lib/embedded/embedded-store.ts';
 import type { StoreDependencies } from '../../lib/ports/store-ports.ts';
-import { createLocalWaker } from '../../lib/process/local-waker.ts';
+import type { OpenedStore } from '../../lib/server/config/open-store.ts';
+import { createAwsStore } from '../../lib/stores/aws/aws-store.ts';
+import { openMemory } from '../../lib/stores/embedded/embedded-store.ts';
+import { createLocalWaker } from '../../lib/system/local-waker.ts';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
 

@@ -1,13 +1,13 @@
 /** Stores that can be backed up and restored in process. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import { createAwsContext } from '../../lib/aws/create-context.ts';
-import { repairTable } from '../../lib/aws/restore/repair-table.ts';
-import { openFolder } from '../../lib/embedded/embedded-store.ts';
-import { openFolderAudit } from '../../lib/embedded/maintenance/audit-folder.ts';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../lib/process/system-random.ts';
+import { createAwsContext } from '../../lib/stores/aws/create-context.ts';
+import { repairTable } from '../../lib/stores/aws/restore/repair-table.ts';
+import { openFolder } from '../../lib/stores/embedded/embedded-store.ts';
+import { openFolderAudit } from '../../lib/stores/embedded/maintenance/audit-folder.ts';
+import { createLocalWaker } from '../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../lib/system/system-random.ts';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
 import { START_MS } from './api.ts';

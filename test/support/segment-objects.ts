@@ -1,17 +1,17 @@
 /** Packs and reads segment objects as the stores do. */
-import type { ChunkContent } from '../../lib/format/chunk.ts';
+import type { ChunkContent } from '../../lib/stores/format/chunk.ts';
 import {
   decodeSegmentBlock,
   type SegmentBlockChunk,
   type SegmentChunk,
-} from '../../lib/format/segments/segment-block.ts';
-import { SegmentBuilder } from '../../lib/format/segments/segment-builder.ts';
+} from '../../lib/stores/format/segments/segment-block.ts';
+import { SegmentBuilder } from '../../lib/stores/format/segments/segment-builder.ts';
 import {
   decodeSegmentFooter,
   decodeSegmentIndex,
   SEGMENT_FOOTER_BYTES,
   type SegmentIndex,
-} from '../../lib/format/segments/segment-index.ts';
+} from '../../lib/stores/format/segments/segment-index.ts';
 import { encodeRecords, recordBytes, type WireRecord } from '../../lib/wire/record.ts';
 
 export interface PackedSegment {

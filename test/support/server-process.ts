@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 /** `.ci/run` sets the variable to a bundle, which starts faster. */
 export const SERVER_ENTRY =
   process.env['VARVE_TEST_SERVER'] ??
-  fileURLToPath(new URL('../../lib/server.ts', import.meta.url));
+  fileURLToPath(new URL('../../lib/server/server.ts', import.meta.url));
 const START_MS_MAX = 50_000;
 
 const REMOVAL_LINES = /^.*"event":"(?:removal|erasure_waits|stream_erased)".*\n/gm;

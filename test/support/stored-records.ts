@@ -1,5 +1,5 @@
 /** Converts stored records to comparable values. */
-import type { ParsedPublish } from '../../lib/http/body/publish-options.ts';
+import type { ParsedPublish } from '../../lib/protocols/http/body/publish-options.ts';
 import { decodeRecord, type WireRecord } from '../../lib/wire/record.ts';
 import { VarintReader } from '../../lib/wire/varint.ts';
 

@@ -1,6 +1,6 @@
 /** A signing key and tokens for tests and benchmarks. */
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
-import { openAuthenticator, parseAccessConfig } from '../../lib/config/access-config.ts';
+import { openAuthenticator, parseAccessConfig } from '../../lib/server/config/access-config.ts';
 
 export async function createKey(kid, alg = 'RS256') {
   const { publicKey, privateKey } = await generateKeyPair(alg, { extractable: true });

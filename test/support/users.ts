@@ -1,7 +1,7 @@
 /** A users file for tests, with cheap hashes. */
 import { writeFileSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
-import { hashPassword } from '../../lib/process/password-hash.ts';
+import { hashPassword } from '../../lib/system/password-hash.ts';
 import { temporaryFolder } from './temporary-folder.ts';
 import { requireTokens } from './tokens.ts';
 

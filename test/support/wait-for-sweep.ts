@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { openReadOnly } from '../../lib/embedded/sqlite/database.ts';
+import { openReadOnly } from '../../lib/stores/embedded/sqlite/database.ts';
 
 /**
  * Waits until an open folder store has finished its queued removals. Call it before damaging a segment file: a packed

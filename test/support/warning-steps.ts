@@ -1,6 +1,6 @@
 /** Helpers for tests of the warnings in responses. */
 import { expect } from 'vitest';
-import type { Warning } from '../../lib/http/shared/warnings.ts';
+import type { Warning } from '../../lib/protocols/http/shared/warnings.ts';
 import type { Api } from './api.ts';
 import { bearer } from './tokens.ts';
 

@@ -42,7 +42,7 @@ describe('each source file', () => {
     // These defer modules that are slow to load, such as the AWS SDK.
     const others = code.filter(
       ({ path }) =>
-        !/^lib\/(?:cli\/|(?:config\/(?:access-config|push-config|open-store)|server)\.ts$)/.test(
+        !/^lib\/(?:cli\/|deploy\/stage\/|.*\/(?:access-config|push-config|open-store|server|console-page)\.ts$)/.test(
           path,
         ),
     );
@@ -74,7 +74,7 @@ describe('nothing in the repository', () => {
 describe('determinism', () => {
   const elsewhere = code.filter(
     (file) =>
-      !/^(?:lib\/(?:cdk|cli|embedded|http|process|programs)\/|lib\/(?:server|testing|client\/webhook)\.ts$|functions\/)/.test(
+      !/^(?:lib\/(?:cli|deploy|stores\/embedded|protocols\/http|system|testing)\/|lib\/(?:server\/server|client\/push\/webhook)\.ts$|functions\/)/.test(
         file.path,
       ),
   );
@@ -89,10 +89,10 @@ describe('determinism', () => {
 
   // A client has no server behind it that could hand it a clock: one file of it waits, one draws lots.
   test.each([
-    ['Date.now', /\bDate\.now\b.*/g, 'lib/client/timer.ts'],
-    ['setTimeout', /\bsetTimeout\b.*/g, 'lib/client/timer.ts'],
-    ['setImmediate', /\bsetImmediate\b.*/g, 'lib/client/timer.ts'],
-    ['performance', /\bperformance\.now\b.*/g, 'lib/client/timer.ts'],
+    ['Date.now', /\bDate\.now\b.*/g, 'lib/client/shared/timer.ts'],
+    ['setTimeout', /\bsetTimeout\b.*/g, 'lib/client/shared/timer.ts'],
+    ['setImmediate', /\bsetImmediate\b.*/g, 'lib/client/shared/timer.ts'],
+    ['performance', /\bperformance\.now\b.*/g, 'lib/client/shared/timer.ts'],
     ['new Date', /\bnew Date\(\).*/g, 'lib/client/lambda.ts'],
     ['Math.random', /\bMath\.random\b.*/g, 'lib/client/connect.ts'],
   ])('%s is used at the edges and in one file of the client', (_name, pattern, allowed) => {
@@ -102,7 +102,7 @@ describe('determinism', () => {
   });
 
   test('core, wire and format are synchronous', () => {
-    const pure = code.filter((file) => /^lib\/(?:core|wire|format)\//.test(file.path));
+    const pure = code.filter((file) => /^lib\/(?:core|wire|stores\/format)\//.test(file.path));
 
     expect(findings(pure, /\b(?:async|await|Promise)\b.*/g)).toEqual([]);
   });

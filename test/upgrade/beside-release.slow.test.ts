@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { tombstoneKey } from '../../lib/aws/shared/table-key.ts';
 import { streamId } from '../../lib/core/log/ids.ts';
+import { tombstoneKey } from '../../lib/stores/aws/shared/table-key.ts';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
 import { type ApiOptions, createApi, type LocalApi } from '../support/api.ts';

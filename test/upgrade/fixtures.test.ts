@@ -3,18 +3,22 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { createAwsStore } from '../../lib/aws/aws-store.ts';
-import { createAwsContext } from '../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../lib/aws/maintenance/audit-store.ts';
-import { createAdmission } from '../../lib/aws/restore/admit-process.ts';
-import { loadStanding } from '../../lib/aws/restore/table-standing.ts';
-import { guardLayout, UPGRADE_WAIT_MS, upgradeLayout } from '../../lib/aws/shared/table-layout.ts';
-import { openFolder } from '../../lib/embedded/embedded-store.ts';
-import { openFolderAudit } from '../../lib/embedded/maintenance/audit-folder.ts';
-import { openDatabase } from '../../lib/embedded/sqlite/database.ts';
-import { FORMAT_VERSION } from '../../lib/embedded/sqlite/schema.ts';
-import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../lib/process/local-waker.ts';
+import { createAwsStore } from '../../lib/stores/aws/aws-store.ts';
+import { createAwsContext } from '../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../lib/stores/aws/maintenance/audit-store.ts';
+import { createAdmission } from '../../lib/stores/aws/restore/admit-process.ts';
+import { loadStanding } from '../../lib/stores/aws/restore/table-standing.ts';
+import {
+  guardLayout,
+  UPGRADE_WAIT_MS,
+  upgradeLayout,
+} from '../../lib/stores/aws/shared/table-layout.ts';
+import { openFolder } from '../../lib/stores/embedded/embedded-store.ts';
+import { openFolderAudit } from '../../lib/stores/embedded/maintenance/audit-folder.ts';
+import { openDatabase } from '../../lib/stores/embedded/sqlite/database.ts';
+import { FORMAT_VERSION } from '../../lib/stores/embedded/sqlite/schema.ts';
+import { createLocalWaker } from '../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../lib/system/prometheus-meter.ts';
 import { startServer } from '../mqtt/broker.ts';
 import { startListener } from '../stream/client.ts';
 import { createApi } from '../support/api.ts';

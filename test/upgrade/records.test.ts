@@ -5,13 +5,13 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { UPGRADE_WAIT_MS, upgradeLayout } from '../../lib/aws/shared/table-layout.ts';
-import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
 import { parseGroup } from '../../lib/core/groups/parse-group.ts';
 import { planCall } from '../../lib/core/push/plan-push.ts';
 import { isProbing, nextCallMs, outageOf, probesRetries } from '../../lib/core/push/push-status.ts';
-import { decodePushStatus } from '../../lib/format/push-status.ts';
+import { UPGRADE_WAIT_MS, upgradeLayout } from '../../lib/stores/aws/shared/table-layout.ts';
+import { decodePushStatus } from '../../lib/stores/format/push-status.ts';
+import { startServer } from '../../lib/testing/start-server.ts';
 import { createApi } from '../support/api.ts';
 import { runCli } from '../support/cli.ts';
 import { passMs } from '../support/delayed-steps.ts';

@@ -2,8 +2,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { LAYOUT_VERSION } from '../../lib/core/layout.ts';
-import { FORMAT_VERSION } from '../../lib/embedded/sqlite/schema.ts';
-import { VERSION } from '../../lib/version.ts';
+import { VERSION } from '../../lib/core/version.ts';
+import { FORMAT_VERSION } from '../../lib/stores/embedded/sqlite/schema.ts';
 import { fixturePath } from './fixture-file.ts';
 
 /** Add a row for each version, and never change that of a released one. */

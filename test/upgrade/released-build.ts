@@ -1,7 +1,7 @@
 /** The source of a released commit, taken from the Git history. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { globSync, symlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { ROOT } from '../../scripts/local/tools.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
@@ -24,4 +24,10 @@ export function unpackRelease(
   execFileSync('tar', ['-xf', archive], { cwd: released.path });
   symlinkSync(join(ROOT, 'node_modules'), join(released.path, 'node_modules'));
   return released;
+}
+
+/** The file that runs the server in a checkout of any release. */
+export function serverEntryIn(checkout: string): string {
+  const [entry] = globSync('lib/{,server/}server.ts', { cwd: checkout });
+  return resolve(checkout, entry);
 }

@@ -6,6 +6,7 @@
  *
  * With CLONE, the restored table and its bucket get that name, which fills more of the layout item.
  */
+
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -16,12 +17,13 @@ import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { fixturePath, readFixture, writeFixture } from './fixture-file.ts';
+import { serverEntryIn } from './released-build.ts';
 import { FEATURES, writeEntities, writeExpressHistory, writeHistory } from './workload.ts';
 
 const [checkout, store, name, clone] = argv.slice(2);
 if (name === undefined)
   throw new Error('usage: write-fixture.ts CHECKOUT embedded|aws NAME [CLONE]');
-const [schemaFile] = globSync('lib/embedded/**/schema.ts', { cwd: checkout });
+const [schemaFile] = globSync('lib/**/embedded/**/schema.ts', { cwd: checkout });
 const schema = await import(pathToFileURL(resolve(checkout, schemaFile)).href);
 const format = schema.FORMAT_VERSION;
 const nowMs = Date.UTC(2026, 11, 1);
@@ -96,7 +98,7 @@ async function withServer(atMs, maintainEvery, use) {
   const hasMqtt = format >= 10 && isLast;
   const hasStreamPort = format >= 15 && isLast;
   const preload = import.meta.resolve('./server-preload.ts');
-  const server = spawn(execPath, ['--import', preload, resolve(checkout, 'lib/server.ts')], {
+  const server = spawn(execPath, ['--import', preload, serverEntryIn(checkout)], {
     stdio: ['ignore', 'pipe', 'inherit'],
     env: {
       ...environmentAt(atMs),

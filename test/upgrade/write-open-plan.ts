@@ -3,6 +3,7 @@
  *
  *   node test/upgrade/write-open-plan.ts CHECKOUT
  */
+import { globSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { argv } from 'node:process';
 import { pathToFileURL } from 'node:url';
@@ -11,7 +12,8 @@ import { writeFixture } from './fixture-file.ts';
 const [checkout] = argv.slice(2);
 if (checkout === undefined) throw new Error('usage: write-open-plan.ts CHECKOUT');
 const load = (name) => import(pathToFileURL(resolve(checkout, name)).href);
-const { LAYOUT_VERSION } = await load('lib/aws/shared/table-layout.ts');
+const [layoutFile] = globSync('lib/**/aws/shared/table-layout.ts', { cwd: checkout });
+const { LAYOUT_VERSION } = await load(layoutFile);
 const { unavailableError } = await load('lib/ports/store-error.ts');
 const { releaseDue } = await load('lib/services/delayed/release-due.ts');
 const { publishMessages } = await load('lib/services/publish/publish-messages.ts');

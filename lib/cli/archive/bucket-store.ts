@@ -10,8 +10,8 @@ import {
   PutObjectCommand,
   S3Client,
 } from '@aws-sdk/client-s3';
-import { proxyConfig } from '../../aws/sdk/proxy-config.ts';
-import { loadEach } from '../../health/loading.ts';
+import { loadEach } from '../../reports/loading.ts';
+import { proxyConfig } from '../../stores/aws/sdk/proxy-config.ts';
 import { asFields } from '../../wire/fields.ts';
 import type { ArchiveStore, Lock, StoredVersion } from './stored-files.ts';
 

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import type { Client } from '../../client/connect.ts';
 import { quote } from '../../core/quote.ts';
-import { collect, loadEach } from '../../health/loading.ts';
+import { collect, loadEach } from '../../reports/loading.ts';
 import { Journal, type StreamPosition, withJournal } from './manifests.ts';
 import { EMPTY_FILE_BYTES, RowWriter } from './rows.ts';
 import { type ArchiveStore, type StoredVersion, sha256, streamFolder } from './stored-files.ts';

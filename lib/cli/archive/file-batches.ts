@@ -1,5 +1,5 @@
 /** Writes new files in batches, each after one manifest has reserved all of its files (SPEC AR4). */
-import { loadEach } from '../../health/loading.ts';
+import { loadEach } from '../../reports/loading.ts';
 import type { Journal, Reservation, StreamPosition } from './manifests.ts';
 import { offsetsIn } from './rows.ts';
 import { type ArchiveStore, sha256 } from './stored-files.ts';

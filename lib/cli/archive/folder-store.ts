@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { type Dirent, existsSync } from 'node:fs';
 import { link, lstat, readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { createFolder, syncFolder } from '../../embedded/sqlite/synced-folder.ts';
+import { createFolder, syncFolder } from '../../stores/embedded/sqlite/synced-folder.ts';
 import { asFields } from '../../wire/fields.ts';
 import { type ArchiveStore, folderOf, type StoredVersion, sha256 } from './stored-files.ts';
 

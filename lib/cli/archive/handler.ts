@@ -1,7 +1,7 @@
 /** The entry point `varve/archive`: `varve archive` as a scheduled Lambda function (SPEC AR9). */
 import process from 'node:process';
 import { connect } from '../../client/connect.ts';
-import { warnOnConsole } from '../../client/options.ts';
+import { warnOnConsole } from '../../client/shared/options.ts';
 import { asFields } from '../../wire/fields.ts';
 import { openStore } from './open-store.ts';
 import { type ArchiveResult, runArchive } from './run-archive.ts';

@@ -1,6 +1,6 @@
 /** Opens the folder or the bucket that a destination names. */
 import { quote } from '../../core/quote.ts';
-import { UsageError } from '../shared/arguments.ts';
+import { UsageError } from '../../core/usage-error.ts';
 import { FolderStore } from './folder-store.ts';
 import type { ArchiveStore } from './stored-files.ts';
 

@@ -1,9 +1,10 @@
 /** One run: archives what is new in each matching stream, until it is done or must stop (SPEC AR1, AR6, AR9). */
-import { ClientError } from '../../client/client-error.ts';
+
 import type { Client } from '../../client/connect.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
 import { matchesPieces } from '../../core/groups/routing-key-globs.ts';
 import { quote } from '../../core/quote.ts';
-import { collect } from '../../health/loading.ts';
+import { collect } from '../../reports/loading.ts';
 import { FileBatches, type Written } from './file-batches.ts';
 import {
   type ArchiveEvent,

@@ -1,6 +1,7 @@
 /** Reads a stream through the public API, and cuts its messages into files (SPEC AR1, AR5). */
-import { ClientError } from '../../client/client-error.ts';
+
 import type { Client, Gap, Message, Page, ReadOptions } from '../../client/connect.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
 import { asFields } from '../../wire/fields.ts';
 import type { Reservation, StreamPosition } from './manifests.ts';
 import { RowWriter } from './rows.ts';

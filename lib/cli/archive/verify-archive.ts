@@ -1,5 +1,5 @@
 /** Compares an archive with its manifests (SPEC AR7). It counts files by stream, so that it need not remember each. */
-import { loadEach } from '../../health/loading.ts';
+import { loadEach } from '../../reports/loading.ts';
 import {
   type FileRecord,
   MANIFESTS,

@@ -5,12 +5,13 @@ import { setFlagsFromString } from 'node:v8';
 import { type Command, Option } from 'commander';
 import { plural } from '../../core/plural.ts';
 import { quote } from '../../core/quote.ts';
+import { UsageError } from '../../core/usage-error.ts';
 import { eraseStream } from '../archive/erase-stream.ts';
 import { openStore } from '../archive/open-store.ts';
 import { runArchive } from '../archive/run-archive.ts';
 import type { ArchiveStore } from '../archive/stored-files.ts';
 import { verifyArchive } from '../archive/verify-archive.ts';
-import { examples, notAFlag, UsageError } from '../shared/arguments.ts';
+import { examples, notAFlag } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 
 interface Flags {

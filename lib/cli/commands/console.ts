@@ -10,9 +10,10 @@ import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { gunzipSync } from 'node:zlib';
 import type { Command } from 'commander';
-import { basic, bearer } from '../../client/token.ts';
-import { loadConsolePage } from '../../console-page.ts';
-import { examples, integer, UsageError } from '../shared/arguments.ts';
+import { basic, bearer } from '../../client/transport/token.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { loadConsolePage } from '../../protocols/http/system/console-page.ts';
+import { examples, integer } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 
 const REQUEST_HEADERS = /^(?:accept|authorization|content-type|varve-.*)$/;

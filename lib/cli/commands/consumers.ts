@@ -1,7 +1,7 @@
 /** `varve consumers`: stored offsets. */
 import type { Command } from 'commander';
-import { optional } from '../../health/loading.ts';
-import { seekOffset } from '../../health/seek-offset.ts';
+import { optional } from '../../reports/loading.ts';
+import { seekOffset } from '../../reports/seek-offset.ts';
 import {
   commandGroup,
   deleteCommand,

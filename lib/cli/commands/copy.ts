@@ -2,12 +2,13 @@
 import process from 'node:process';
 import { setFlagsFromString } from 'node:v8';
 import { type Command, Option } from 'commander';
-import { delayedNote } from '../../health/delayed.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { delayedNote } from '../../reports/delayed.ts';
 import type { DestinationOptions } from '../copy/destination.ts';
 import { destinationContext, type ServiceFlags } from '../copy/destination-service.ts';
 import type { Selection } from '../copy/progress.ts';
 import { type CopyProgress, runCopy } from '../copy/run-copy.ts';
-import { examples, integer, UsageError } from '../shared/arguments.ts';
+import { examples, integer } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { look } from '../shared/delayed-look.ts';
 import { endTime, withSelection } from './read.ts';

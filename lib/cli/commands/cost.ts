@@ -1,8 +1,9 @@
 /** The flags of `varve cost`. */
 
 import type { Command } from 'commander';
-import { FLAG_DEFAULTS } from '../../programs/cost/flag-defaults.ts';
-import { examples, flagsOf, UsageError } from '../shared/arguments.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { FLAG_DEFAULTS } from '../cost/flag-defaults.ts';
+import { examples, flagsOf } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 
 /** Commander does not get the defaults, because some flags are refused unless another is given. */
@@ -94,10 +95,10 @@ export function addCost(program: Command, context: Context): void {
       ),
     )
     .action(async (_, command: Command) => {
-      const { parseWorkload } = await import('../../programs/cost/workload.ts');
+      const { parseWorkload } = await import('../cost/workload.ts');
       const parsed = parseWorkload(flagsOf(command));
       if (parsed.kind === 'reject') throw new UsageError(parsed.reason);
-      const { runCost } = await import('../../programs/cost/cost.ts');
+      const { runCost } = await import('../cost/cost.ts');
       runCost({ workload: parsed.workload, json: context.options.json === true }, context.host);
     });
 }

@@ -2,9 +2,10 @@
 import type { Command } from 'commander';
 import type { CancelledDelayed, DelayedEntry, DelayedSelection } from '../../client/connect.ts';
 import { shellWord } from '../../core/quote.ts';
-import { delayedFigure } from '../../health/delayed.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { delayedFigure } from '../../reports/delayed.ts';
 import { serviceFlags } from '../shared/advice.ts';
-import { commandGroup, integer, UsageError, withYes } from '../shared/arguments.ts';
+import { commandGroup, integer, withYes } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { look } from '../shared/delayed-look.ts';
 import { table } from '../shared/format.ts';

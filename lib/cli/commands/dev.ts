@@ -8,13 +8,15 @@ import type { AddressInfo } from 'node:net';
 import { resolve as resolvePath } from 'node:path';
 import { json } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import type { Group } from '../../client/group.ts';
-import { isLoopback } from '../../client/hosts.ts';
-import type { Push } from '../../client/push.ts';
+import type { Push } from '../../client/push/push.ts';
+import type { Group } from '../../client/resources/group.ts';
+import { isLoopback } from '../../client/transport/hosts.ts';
 import { THROWN_HEADER } from '../../core/push/target.ts';
 import { shellWord } from '../../core/quote.ts';
 import { fileText } from '../../core/text.ts';
-import { optional } from '../../health/loading.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { optional } from '../../reports/loading.ts';
+import { type Server, startServer } from '../../testing/start-server.ts';
 import { originsOf, warnOfRefusedOrigins } from '../dev/cors-origins.ts';
 import { type HandlerArguments, handlersOf } from '../dev/handler-arguments.ts';
 import {
@@ -27,17 +29,9 @@ import {
 import { applyProject, watchProject } from '../dev/project-definitions.ts';
 import { WatchedHandler } from '../dev/watched-handler.ts';
 import { kindOf } from '../shared/advice.ts';
-import {
-  examples,
-  integer,
-  milliseconds,
-  position,
-  repeated,
-  UsageError,
-} from '../shared/arguments.ts';
+import { examples, integer, milliseconds, position, repeated } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { collecting } from '../shared/repeated-flags.ts';
-import { type Server, startServer } from '../start-server.ts';
 import { findOwner, type OwnerArguments, ownerOf, withBacklog } from './push.ts';
 
 interface DevOptions extends OwnerArguments, HandlerArguments {

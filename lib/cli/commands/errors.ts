@@ -1,8 +1,8 @@
 /** `errors`, which `varve groups` and `varve queues` share, and the advice after a selection of nothing. */
 import { type Command, Option } from 'commander';
 import type { ErrorCounts, ErrorOptions, Group, KeyCounts } from '../../client/connect.ts';
-import { exampleText } from '../../health/diagnosis.ts';
-import { count, keyText } from '../../health/units.ts';
+import { exampleText } from '../../reports/diagnosis.ts';
+import { count, keyText } from '../../reports/units.ts';
 import { withKey } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { table } from '../shared/format.ts';

@@ -2,12 +2,12 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
-import { ClientError } from '../../client/client-error.ts';
 import type { KeptMessages } from '../../client/connect.ts';
-import { delayedNote, FATES } from '../../health/delayed.ts';
-import { keptNote } from '../../health/kept.ts';
-import { collect } from '../../health/loading.ts';
-import { UNBOUND_EFFECT } from '../../health/setting-text.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
+import { delayedNote, FATES } from '../../reports/delayed.ts';
+import { keptNote } from '../../reports/kept.ts';
+import { collect } from '../../reports/loading.ts';
+import { UNBOUND_EFFECT } from '../../reports/setting-text.ts';
 import { actualKind, kindOf } from '../shared/advice.ts';
 import {
   commandGroup,

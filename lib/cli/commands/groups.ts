@@ -2,12 +2,12 @@
 
 import type { Command } from 'commander';
 import type { Client } from '../../client/connect.ts';
-import type { Group } from '../../client/group.ts';
-import { errorText } from '../../health/diagnosis.ts';
-import { collect, loadEach, optional } from '../../health/loading.ts';
-import { planDead } from '../../health/plans.ts';
-import { groupRetriesText, shownSettings } from '../../health/setting-text.ts';
-import { keyText, leftBehindNote, plural } from '../../health/units.ts';
+import type { Group } from '../../client/resources/group.ts';
+import { errorText } from '../../reports/diagnosis.ts';
+import { collect, loadEach, optional } from '../../reports/loading.ts';
+import { planDead } from '../../reports/plans.ts';
+import { groupRetriesText, shownSettings } from '../../reports/setting-text.ts';
+import { keyText, leftBehindNote, plural } from '../../reports/units.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,

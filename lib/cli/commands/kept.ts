@@ -1,11 +1,11 @@
 /** The parts of `dead` and `discard` that queues, groups and exchanges share (SPEC DL27). */
 
 import type { KeptMessages, KeptSelection, RedriveOptions } from '../../client/connect.ts';
-import { errorText } from '../../health/diagnosis.ts';
-import { type KeptFailure, keptFailureOf } from '../../health/kept.ts';
-import { collect } from '../../health/loading.ts';
-import { planKept } from '../../health/plans.ts';
-import { keyText, plural } from '../../health/units.ts';
+import { errorText } from '../../reports/diagnosis.ts';
+import { type KeptFailure, keptFailureOf } from '../../reports/kept.ts';
+import { collect } from '../../reports/loading.ts';
+import { planKept } from '../../reports/plans.ts';
+import { keyText, plural } from '../../reports/units.ts';
 import { confirmCount } from '../shared/confirm-count.ts';
 import type { Context } from '../shared/context.ts';
 import { progressLines, runChanging } from '../shared/progress.ts';

@@ -4,14 +4,15 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { LocalOptions } from '../../../scripts/local/local.ts';
-import type { AuditOptions } from '../../audit.ts';
-import type { BackupOptions } from '../../backup.ts';
-import type { UpgradeOptions } from '../../upgrade.ts';
-import { examples, flagsOf, notAFlag, repeated, UsageError } from '../shared/arguments.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { HAS_NODE_24, node24, supervise } from '../../system/tools.ts';
+import { examples, flagsOf, notAFlag, repeated } from '../shared/arguments.ts';
 import { Context } from '../shared/context.ts';
 import { collecting } from '../shared/repeated-flags.ts';
 import { serveCommand, withData, withStore } from '../shared/server-flags.ts';
-import { HAS_NODE_24, node24, supervise } from '../shared/tools.ts';
+import type { AuditOptions } from '../store/audit.ts';
+import type { BackupOptions } from '../store/backup.ts';
+import type { UpgradeOptions } from '../store/upgrade.ts';
 import { REGION_HELP, regionFor } from './stage.ts';
 
 const COPIES = [
@@ -45,8 +46,8 @@ function addServe(program: Command, context: Context): void {
     refuseUrl(context, 'serve opens the store directly', '--data');
     warnOfToken(context, 'serve');
     // The server's own entry starts sooner than this command would again. `args` lacks the global options.
-    if (!HAS_NODE_24) return runOnNode24('../../server.ts', program.args.slice(1));
-    const { runServer } = await import('../../server.ts');
+    if (!HAS_NODE_24) return runOnNode24('../../server/server.ts', program.args.slice(1));
+    const { runServer } = await import('../../server/server.ts');
     await runServer(flagsOf(command));
   });
 }
@@ -65,7 +66,7 @@ function addBackupAndRestore(
         refuseUrl(context, `${direction} opens the store directly`, '--data');
         if (backup === '') throw new UsageError('<backup-folder> must be a folder');
         if (!HAS_NODE_24) return restartOnNode24(commandLine);
-        const { runBackup } = await import('../../backup.ts');
+        const { runBackup } = await import('../store/backup.ts');
         const json = context.options.json === true;
         process.exitCode = await runBackup({ ...options, direction, backup, json });
       });
@@ -103,7 +104,7 @@ function addAudit(program: Command, context: Context, commandLine: readonly stri
     .action(async (options: AuditOptions) => {
       refuseUrl(context, 'audit opens the store directly', '--data');
       if (!HAS_NODE_24) return restartOnNode24(commandLine);
-      const { runAudit } = await import('../../audit.ts');
+      const { runAudit } = await import('../store/audit.ts');
       const { env } = context.host;
       const { store = env['VARVE_STORE'], table = env['VARVE_TABLE'] } = options;
       const region =
@@ -180,7 +181,7 @@ A data folder does not need it.`,
           '--table is required: the DynamoDB table, such as varve-prod. A data folder is upgraded when the server starts',
         );
       const region = await regionFor(context, { ...options, stage: stageOfTable(table) });
-      const { runUpgrade } = await import('../../upgrade.ts');
+      const { runUpgrade } = await import('../store/upgrade.ts');
       const json = context.options.json === true;
       process.exitCode = await runUpgrade({ ...options, table, region, json });
     });
@@ -207,7 +208,7 @@ function addSmoke(program: Command, context: Context): void {
         throw new UsageError('pass the URL either as the argument or with --url');
       const { address, token } =
         url === undefined ? context : new Context(host, { ...options, url });
-      const { runSmoke } = await import('../../programs/smoke/smoke.ts');
+      const { runSmoke } = await import('../smoke/smoke.ts');
       const code = await runSmoke({
         address: { ...address, ...(token && { token }) },
         timeoutSeconds: timeout,

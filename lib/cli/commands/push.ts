@@ -1,9 +1,10 @@
 /** `varve push`: the function or URL that Varve calls with the messages of a group or queue. */
 
 import type { Command } from 'commander';
-import type { Push, PushInfo, PushSettings } from '../../client/push.ts';
-import { errorText, failingKeysText, refusedMessage } from '../../health/diagnosis.ts';
-import { backlogNote } from '../../health/units.ts';
+import type { Push, PushInfo, PushSettings } from '../../client/push/push.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { errorText, failingKeysText, refusedMessage } from '../../reports/diagnosis.ts';
+import { backlogNote } from '../../reports/units.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
@@ -12,7 +13,6 @@ import {
   integer,
   numberOrText,
   settingsOf,
-  UsageError,
   withSet,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';

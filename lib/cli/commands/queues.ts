@@ -1,19 +1,20 @@
 /** `varve queues`: settings, depth and waiting messages of queues. */
 
 import type { Command } from 'commander';
+import type { Queue, QueueSettings } from '../../client/resources/queue.ts';
 import type {
   DiscardOptions,
   GetOptions,
   RedriveOptions,
-} from '../../client/internal/waiting-messages.ts';
-import type { Queue, QueueSettings } from '../../client/queue.ts';
-import { commandLine } from '../../health/command-line.ts';
-import { discardText } from '../../health/discard-text.ts';
-import { keptTotal } from '../../health/kept.ts';
-import { optional } from '../../health/loading.ts';
-import { planWaiting } from '../../health/plans.ts';
-import { effectiveValues, queueRetriesText, settingsInEffect } from '../../health/setting-text.ts';
-import { keyText, plural } from '../../health/units.ts';
+} from '../../client/resources/waiting-messages.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { commandLine } from '../../reports/command-line.ts';
+import { discardText } from '../../reports/discard-text.ts';
+import { keptTotal } from '../../reports/kept.ts';
+import { optional } from '../../reports/loading.ts';
+import { planWaiting } from '../../reports/plans.ts';
+import { effectiveValues, queueRetriesText, settingsInEffect } from '../../reports/setting-text.ts';
+import { keyText, plural } from '../../reports/units.ts';
 import { serviceFlags } from '../shared/advice.ts';
 import {
   byteSize,
@@ -24,7 +25,6 @@ import {
   milliseconds,
   numberOrText,
   refusingKey,
-  UsageError,
   withDeadLetters,
   withDeadSelection,
   withIdempotencyWindow,

@@ -1,7 +1,7 @@
 /** `varve groups receive` and `varve queues receive`. */
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import type { Receiver } from '../../client/receiver.ts';
+import type { Receiver } from '../../client/resources/receiver.ts';
 import { integer, milliseconds } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { messageLines } from './read.ts';

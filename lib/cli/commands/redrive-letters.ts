@@ -1,9 +1,9 @@
 /** Redrives the dead letters in a queue, or the kept messages of a source, and says why some stay. */
 
-import { ClientError } from '../../client/client-error.ts';
 import type { KeptMessages, Redriven, RedriveOptions } from '../../client/connect.ts';
-import { destinationsText, noReturnAdvice } from '../../health/redriven.ts';
-import { pausedText } from '../../health/retry-text.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
+import { destinationsText, noReturnAdvice } from '../../reports/redriven.ts';
+import { pausedText } from '../../reports/retry-text.ts';
 import type { Context } from '../shared/context.ts';
 import { progressLines, runChanging } from '../shared/progress.ts';
 import { explainEmptySelection } from './errors.ts';

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Group, Retried, RetryNowOptions } from '../../client/connect.ts';
-import { retryText } from '../../health/retry-text.ts';
+import { retryText } from '../../reports/retry-text.ts';
 import { withDeadSelection } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { progressLines } from '../shared/progress.ts';

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander';
 import type { ScheduleEntry } from '../../client/connect.ts';
-import { collect } from '../../health/loading.ts';
-import { timingText } from '../../health/units.ts';
+import { collect } from '../../reports/loading.ts';
+import { timingText } from '../../reports/units.ts';
 import {
   commandGroup,
   deleteCommand,

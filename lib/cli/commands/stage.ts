@@ -1,10 +1,17 @@
 /** `varve doctor`, `varve qualify` and `varve remove`. They load the AWS SDK only when they run. */
 import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
+import { UsageError } from '../../core/usage-error.ts';
+import {
+  checkStageName,
+  describeFinding,
+  type Finding,
+  Stage,
+  tally,
+} from '../../deploy/stage/stage.ts';
 import type { QualifyOptions } from '../qualify/qualify.ts';
-import { examples, pairs, UsageError, withYes } from '../shared/arguments.ts';
+import { examples, pairs, withYes } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
-import { checkStageName, describeFinding, type Finding, Stage, tally } from '../stage/stage.ts';
 
 interface StageOptions {
   readonly stage: string;
@@ -93,19 +100,19 @@ export async function regionFor(
   context: Context,
   options: { readonly region?: string | undefined; readonly stage?: string | undefined },
 ): Promise<string> {
-  const { chooseRegion } = await import('../stage/choose-region.ts');
+  const { chooseRegion } = await import('../../deploy/stage/choose-region.ts');
   return await chooseRegion(context.host.env, options);
 }
 
 export async function stageIn(context: Context, name: string, region: string): Promise<Stage> {
-  const { Account } = await import('../stage/account.ts');
+  const { Account } = await import('../../deploy/stage/account.ts');
   const account = new Account(region, context.host.env);
   return new Stage(account, await account.id(), name);
 }
 
 async function* examine(stage: Stage, token: string | undefined): AsyncGenerator<Finding> {
-  const { accountChecks } = await import('../stage/account-checks.ts');
-  const { wiringChecks } = await import('../stage/wiring-checks.ts');
+  const { accountChecks } = await import('../../deploy/stage/account-checks.ts');
+  const { wiringChecks } = await import('../../deploy/stage/wiring-checks.ts');
   if (yield* accountChecks(stage)) yield* wiringChecks(stage, token);
 }
 
@@ -153,7 +160,7 @@ async function remove(context: Context, options: StageOptions): Promise<void> {
   requireConsent(context, options.yes, 'remove');
   const stage = await openStage(context, options);
   const { name, bucket, accountId } = stage;
-  const { removeStage } = await import('../stage/remove-stage.ts');
+  const { removeStage } = await import('../../deploy/stage/remove-stage.ts');
   await removeStage(stage, async (warning) => {
     if (warning) context.warn(warning);
     await context.ask(

@@ -1,9 +1,9 @@
 /** The parts of `varve status` on held storage and a full disk (SPEC T44, FD31, FD33). */
 import type { DiskState, QueueInfo, RetentionExcess, StreamInfo } from '../../client/connect.ts';
 import { printable } from '../../core/quote.ts';
-import { commandLine } from '../../health/command-line.ts';
-import type { Finding } from '../../health/diagnosis.ts';
-import { diagnoseDisk, diagnoseLargest } from '../../health/full-disk.ts';
+import { commandLine } from '../../reports/command-line.ts';
+import type { Finding } from '../../reports/diagnosis.ts';
+import { diagnoseDisk, diagnoseLargest } from '../../reports/full-disk.ts';
 import { serviceFlags } from '../shared/advice.ts';
 import type { Context } from '../shared/context.ts';
 

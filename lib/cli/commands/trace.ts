@@ -1,13 +1,14 @@
 /** `varve trace`: messages with their state in every group. */
 import { type Command, Option } from 'commander';
-import { ClientError } from '../../client/client-error.ts';
-import type { Trace, TraceOptions } from '../../client/trace.ts';
+import type { Trace, TraceOptions } from '../../client/resources/trace.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
 import { isKeepingName } from '../../core/log/ids.ts';
 import { printable, shellWord } from '../../core/quote.ts';
-import { commandLine } from '../../health/command-line.ts';
-import { describeOutcome, redriveWords } from '../../health/dead-letter-text.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { commandLine } from '../../reports/command-line.ts';
+import { describeOutcome, redriveWords } from '../../reports/dead-letter-text.ts';
 import { kindOf, serviceFlags } from '../shared/advice.ts';
-import { examples, integer, position, UsageError } from '../shared/arguments.ts';
+import { examples, integer, position } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { table } from '../shared/format.ts';
 import { messageLines } from './read.ts';

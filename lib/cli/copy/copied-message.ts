@@ -1,9 +1,9 @@
 /** Turns a source's messages into batches, with their origin in headers (SPEC CP1). */
 
 import { Buffer } from 'node:buffer';
-import { JsonText } from '../../client/exact-json.ts';
-import type { Message } from '../../client/message.ts';
-import type { OutgoingMessage } from '../../client/outgoing-message.ts';
+import type { OutgoingMessage } from '../../client/publish/outgoing-message.ts';
+import { JsonText } from '../../client/resources/exact-json.ts';
+import type { Message } from '../../client/shared/message.ts';
 import { asFields } from '../../wire/fields.ts';
 import { scanFields } from '../../wire/json-text.ts';
 import type { Line } from '../shared/upload.ts';

@@ -1,8 +1,8 @@
 /** The warnings that a copy prints before it writes (SPEC CP7). */
 import type { Stream, StreamInfo } from '../../client/connect.ts';
-import type { PublisherInfo } from '../../client/stream.ts';
+import type { PublisherInfo } from '../../client/resources/stream.ts';
 import { quote } from '../../core/quote.ts';
-import { collect, optional } from '../../health/loading.ts';
+import { collect, optional } from '../../reports/loading.ts';
 import { isCopyOf, latestRecord, originOf, type Selection } from './progress.ts';
 import { restorePoint } from './source.ts';
 

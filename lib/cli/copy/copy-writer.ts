@@ -1,7 +1,8 @@
 /** Appends a copy's batches so that each message is stored once, also after a lost response or a failed partition (SPEC CP2). */
-import { ClientError } from '../../client/client-error.ts';
-import type { Stream } from '../../client/stream.ts';
-import type { SuperStream } from '../../client/super-stream.ts';
+
+import type { Stream } from '../../client/resources/stream.ts';
+import type { SuperStream } from '../../client/resources/super-stream.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
 import { quote } from '../../core/quote.ts';
 import { MESSAGES_PER_REQUEST_MAX } from '../../wire/request-limits.ts';
 import { type Line, LineError, type Totals, Upload } from '../shared/upload.ts';

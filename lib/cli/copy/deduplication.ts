@@ -1,6 +1,6 @@
 /** Decides whether the destination's deduplication applies to a copy (SPEC CP5). */
-import type { StreamInfo } from '../../client/stream.ts';
-import { loadEach } from '../../health/loading.ts';
+import type { StreamInfo } from '../../client/resources/stream.ts';
+import { loadEach } from '../../reports/loading.ts';
 import type { Destination } from './destination.ts';
 
 export function deduplicationHeader({

@@ -1,8 +1,8 @@
 /** The address and credentials of a copy's destination, and errors that name its flags. */
-import { ClientError } from '../../client/client-error.ts';
-import { withoutHttpAdvice } from '../../health/loading.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { withoutHttpAdvice } from '../../reports/loading.ts';
 import { actualKind } from '../shared/advice.ts';
-import { UsageError } from '../shared/arguments.ts';
 import { Context } from '../shared/context.ts';
 
 export interface ServiceFlags {

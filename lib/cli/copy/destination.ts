@@ -1,12 +1,12 @@
 /** The stream or super stream that a copy writes to, and the progress that it holds (SPEC CP2, CP3). */
 import { Buffer } from 'node:buffer';
-import { ClientError } from '../../client/client-error.ts';
 import type { Client } from '../../client/connect.ts';
-import type { PublisherInfo } from '../../client/stream.ts';
+import type { PublisherInfo } from '../../client/resources/stream.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
 import { PUBLISHERS_PER_STREAM_MAX } from '../../core/log/limits.ts';
 import { quote } from '../../core/quote.ts';
 import { partitionRouter } from '../../core/super-streams/partition-router.ts';
-import { collect, loadEach } from '../../health/loading.ts';
+import { collect, loadEach } from '../../reports/loading.ts';
 import { actualKind } from '../shared/advice.ts';
 import type { Line } from '../shared/upload.ts';
 import { ID_HEADER, OFFSET_HEADER } from './copied-message.ts';

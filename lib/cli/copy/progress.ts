@@ -4,8 +4,8 @@
  * The epoch is the first offset of a request, below which every partition is complete.
  */
 import { createHash } from 'node:crypto';
-import type { ReadOptions } from '../../client/read.ts';
-import type { PublisherInfo } from '../../client/stream.ts';
+import type { ReadOptions } from '../../client/read/read.ts';
+import type { PublisherInfo } from '../../client/resources/stream.ts';
 
 export type Selection = Pick<
   ReadOptions,

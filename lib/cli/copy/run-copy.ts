@@ -1,12 +1,12 @@
 /** Finds where a copy stands, and moves the remaining messages (SPEC CP1-CP3). */
 import type { Stream, StreamInfo } from '../../client/connect.ts';
-import type { Message } from '../../client/message.ts';
-import { lasting, RETRY_DEFAULTS, type Retrying, retried } from '../../client/retry.ts';
-import { systemTimer } from '../../client/timer.ts';
+import type { Message } from '../../client/shared/message.ts';
+import { systemTimer } from '../../client/shared/timer.ts';
+import { lasting, RETRY_DEFAULTS, type Retrying, retried } from '../../client/transport/retry.ts';
 import { plural } from '../../core/plural.ts';
 import { quote } from '../../core/quote.ts';
+import { UsageError } from '../../core/usage-error.ts';
 import { isRelativeStart } from '../../wire/relative-start.ts';
-import { UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { batchesOf, earlierSources } from './copied-message.ts';
 import { holdWarning, otherCopyWarning } from './copy-warnings.ts';

@@ -1,7 +1,7 @@
 /** Reads the source of a copy, and stops at a gap or when its offsets change their meaning (SPEC CP3). */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClientError } from '../../client/client-error.ts';
 import type { Gap, Page, Stream, StreamInfo } from '../../client/connect.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
 import { quote } from '../../core/quote.ts';
 import type { Origin, Reached, Selection } from './progress.ts';
 

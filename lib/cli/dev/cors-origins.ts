@@ -1,6 +1,6 @@
 /** The web pages that may call the server of `varve dev` (SPEC DV1, A6). */
 import { quote } from '../../core/quote.ts';
-import { UsageError } from '../shared/arguments.ts';
+import { UsageError } from '../../core/usage-error.ts';
 import type { Context } from '../shared/context.ts';
 
 const ANY_ORIGIN = 'would let every web page read and change the log; list the origins';

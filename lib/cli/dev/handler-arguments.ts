@@ -1,6 +1,6 @@
 /** Parses the arguments of `varve dev`: which handlers run, and on which groups or queues. */
 import { statSync } from 'node:fs';
-import { UsageError } from '../shared/arguments.ts';
+import { UsageError } from '../../core/usage-error.ts';
 
 export interface HandlerArguments {
   readonly file: string;

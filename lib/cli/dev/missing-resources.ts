@@ -1,7 +1,7 @@
 /** Definitions can refer to another application's resources, which a stage has and the server of `varve dev` lacks. */
 
 import { quote } from '../../core/quote.ts';
-import { optional } from '../../health/loading.ts';
+import { optional } from '../../reports/loading.ts';
 import { asFields } from '../../wire/fields.ts';
 import type { Context } from '../shared/context.ts';
 

@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
-import { rejectionOf } from '../../client/nack.ts';
+import { rejectionOf } from '../../client/work/nack.ts';
 import { loadEnvFiles } from './env-file.ts';
 
 export interface Load {

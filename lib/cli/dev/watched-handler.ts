@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { dirname, resolve as resolvePath } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { loadEsbuild, node24 } from '../shared/tools.ts';
+import { loadEsbuild, node24 } from '../../system/tools.ts';
 import { type Compiler, ownLocations } from './own-locations.ts';
 import type { Call, Load, Reply } from './runtime.ts';
 

@@ -1,9 +1,9 @@
 /** Takes keys and whole messages from JSON records, and recognizes input that its default format would misread. */
 
 import { Buffer } from 'node:buffer';
-import { type Members, recordOf, stringOf, textOf } from '../../client/message-object.ts';
-import type { OutgoingMessage } from '../../client/outgoing-message.ts';
-import { OWN_TIMESTAMP } from '../../client/outgoing-message.ts';
+import type { OutgoingMessage } from '../../client/publish/outgoing-message.ts';
+import { OWN_TIMESTAMP } from '../../client/publish/outgoing-message.ts';
+import { type Members, recordOf, stringOf, textOf } from '../../client/shared/message-object.ts';
 import type { JsonWithRaw } from '../../wire/fields.ts';
 import { isJsonText, jsonValueEnd } from '../../wire/json-grammar.ts';
 import { type JsonPiece, scanElements, scanFields } from '../../wire/json-text.ts';

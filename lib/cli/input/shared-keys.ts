@@ -1,7 +1,7 @@
 /** Finds different rows of one input that have the same idempotency key, since only the first is stored. */
 
 import { createHash } from 'node:crypto';
-import type { OutgoingMessage } from '../../client/outgoing-message.ts';
+import type { OutgoingMessage } from '../../client/publish/outgoing-message.ts';
 import { quote } from '../../core/quote.ts';
 
 const REMEMBERED_KEYS_MAX = 50_000;

@@ -4,14 +4,14 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { CreateBucketCommand, DeleteBucketCommand, PutObjectCommand } from '@aws-sdk/client-s3';
-import { TOKEN_SETTING_NAMES } from '../../config/stage-settings.ts';
-import { UsageError } from '../shared/arguments.ts';
-import { type SettingOptions, settingsOf } from '../shared/stages-file.ts';
-import { writeTemplate } from '../shared/template.ts';
-import { serviceAddress } from '../stage/account.ts';
-import { emptyBucket } from '../stage/empty-bucket.ts';
-import { settledStatus } from '../stage/remove-stage.ts';
-import type { Stage } from '../stage/stage.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { serviceAddress } from '../../deploy/stage/account.ts';
+import { emptyBucket } from '../../deploy/stage/empty-bucket.ts';
+import { settledStatus } from '../../deploy/stage/remove-stage.ts';
+import type { Stage } from '../../deploy/stage/stage.ts';
+import { TOKEN_SETTING_NAMES } from '../../deploy/stage-settings.ts';
+import { type SettingOptions, settingsOf } from '../../deploy/stages-file.ts';
+import { writeTemplate } from '../../deploy/template.ts';
 import { deleteScopes, scopedApiFor, scopedRole } from './scoped-role.ts';
 
 /** The template and the archives, by name. */

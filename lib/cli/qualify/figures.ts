@@ -1,15 +1,10 @@
 /** Measures a stage. Times are taken inside AWS, so they exclude the network of the machine that asks. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { CPU_MS, computingMs, elapsedMs, initMs } from '../../programs/cost/function-cpu.ts';
-import { OPERATION_UNITS, PUBLISHES_PER_SPILL } from '../../programs/cost/operation-units.ts';
-import {
-  INVOKE_LATENCY,
-  type Latency,
-  meanMs,
-  STORE_LATENCY,
-} from '../../programs/cost/store-latency.ts';
-import { type Page, publish, Skipped } from '../../programs/smoke/checks.ts';
-import { REQUIRED_FUNCTIONS } from '../stage/stage.ts';
+import { REQUIRED_FUNCTIONS } from '../../deploy/stage/stage.ts';
+import { CPU_MS, computingMs, elapsedMs, initMs } from '../cost/function-cpu.ts';
+import { OPERATION_UNITS, PUBLISHES_PER_SPILL } from '../cost/operation-units.ts';
+import { INVOKE_LATENCY, type Latency, meanMs, STORE_LATENCY } from '../cost/store-latency.ts';
+import { type Page, publish, Skipped } from '../smoke/checks.ts';
 import { echoes, pushToEcho, type Trial, type TrialContext, until } from './trial.ts';
 
 export interface Figure {

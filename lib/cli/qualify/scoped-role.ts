@@ -1,9 +1,9 @@
 /** The trial of a role with scopes, and the resources that it adds to the disposable stage. */
 import { signedFetch } from '../../client/aws.ts';
-import { expectEqual, Skipped } from '../../programs/smoke/checks.ts';
-import { StatusError, Target } from '../../programs/smoke/target.ts';
-import { MissingPermission, serviceAddress } from '../stage/account.ts';
-import type { Stage } from '../stage/stage.ts';
+import { MissingPermission, serviceAddress } from '../../deploy/stage/account.ts';
+import type { Stage } from '../../deploy/stage/stage.ts';
+import { expectEqual, Skipped } from '../smoke/checks.ts';
+import { StatusError, Target } from '../smoke/target.ts';
 import { retryingThrottles, type Trial, type TrialContext } from './trial.ts';
 
 /** The role may publish to this stream, and do nothing else. */

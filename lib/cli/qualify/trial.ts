@@ -2,11 +2,11 @@
 
 import { setMaxListeners } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
-import { describeError, untilAborted } from '../../programs/command.ts';
-import { type CheckContext, Skipped } from '../../programs/smoke/checks.ts';
+import { MissingPermission } from '../../deploy/stage/account.ts';
+import { failed, notRun, type Outcome, passed, type Stage } from '../../deploy/stage/stage.ts';
 import { asFields } from '../../wire/fields.ts';
-import { MissingPermission } from '../stage/account.ts';
-import { failed, notRun, type Outcome, passed, type Stage } from '../stage/stage.ts';
+import { describeError, untilAborted } from '../shared/interruption.ts';
+import { type CheckContext, Skipped } from '../smoke/checks.ts';
 
 export interface TrialContext extends CheckContext {
   readonly stage: Stage;

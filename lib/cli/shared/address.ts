@@ -1,7 +1,7 @@
 /** Parses the address of a service and decides whether requests to it need an AWS signature. */
-import { awsServiceOf } from '../../client/hosts.ts';
-import { type Login, loginOf } from '../../client/token.ts';
-import { UsageError } from './arguments.ts';
+import { awsServiceOf } from '../../client/transport/hosts.ts';
+import { type Login, loginOf } from '../../client/transport/token.ts';
+import { UsageError } from '../../core/usage-error.ts';
 
 export interface Address {
   readonly url: string;

@@ -1,10 +1,10 @@
 /** Replaces the API's advice in an error by commands and flags, and suggests similar names. */
 
-import { ClientError } from '../../client/client-error.ts';
 import type { Client } from '../../client/connect.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
 import { shellWord } from '../../core/quote.ts';
 import { similar } from '../../core/similar-names.ts';
-import { withoutHttpAdvice } from '../../health/loading.ts';
+import { withoutHttpAdvice } from '../../reports/loading.ts';
 import type { Context } from './context.ts';
 
 type Kind = 'stream' | 'queue' | 'super stream';

@@ -1,11 +1,9 @@
 /** Parsers and help text shared by the commands. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { parseByteSize } from '../../core/log/byte-size.ts';
-import { parseDuration } from '../../core/log/duration.ts';
+import { parseByteSize } from '../../core/values/byte-size.ts';
+import { parseDuration } from '../../core/values/duration.ts';
 import { collecting } from './repeated-flags.ts';
-
-export class UsageError extends Error {}
 
 export function examples(...lines: readonly string[]): string {
   return `\nExamples:\n${lines.map((line) => `  varve ${line}`).join('\n')}`;

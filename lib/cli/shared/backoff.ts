@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { BACK_OFF_DEFAULT } from '../../core/groups/group.ts';
-import { formatDuration } from '../../core/log/duration.ts';
+import { formatDuration } from '../../core/values/duration.ts';
 import { asFields } from '../../wire/fields.ts';
 import { milliseconds, settingsOf } from './arguments.ts';
 

@@ -1,6 +1,6 @@
 /** On a terminal, a command counts the messages before it asks, and then takes no others (SPEC CF2). */
 import type { SearchControls } from '../../client/connect.ts';
-import { type Plan, planPurge } from '../../health/plans.ts';
+import { type Plan, planPurge } from '../../reports/plans.ts';
 import type { Context } from './context.ts';
 import { confirmRemoval } from './delayed-look.ts';
 import { progressLines } from './progress.ts';

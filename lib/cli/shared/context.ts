@@ -3,12 +3,12 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline/promises';
 import { type Client, connect } from '../../client/connect.ts';
-import { headerWarnings, type Warning, warningsOf } from '../../client/options.ts';
+import { headerWarnings, type Warning, warningsOf } from '../../client/shared/options.ts';
 import { printable, printableLines } from '../../core/quote.ts';
-import { collect, loadEach, optional } from '../../health/loading.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { collect, loadEach, optional } from '../../reports/loading.ts';
 import { asFields } from '../../wire/fields.ts';
 import { type Address, parseAddress } from './address.ts';
-import { UsageError } from './arguments.ts';
 import { rejectWrappedResult } from './foreign-responses.ts';
 import { fields, table } from './format.ts';
 
@@ -210,7 +210,7 @@ async function signerFor(
   env: NodeJS.ProcessEnv,
 ): Promise<typeof fetch> {
   const { signedFetch } = await import('../../client/aws.ts');
-  const { proxyConfig } = await import('../../aws/sdk/proxy-config.ts');
+  const { proxyConfig } = await import('../../stores/aws/sdk/proxy-config.ts');
   const { credentials } = proxyConfig(env, profile);
   if (credentials) return signedFetch({ service, credentials });
   if (profile === undefined) return signedFetch({ service });

@@ -5,8 +5,8 @@ import {
   delayedSummary,
   type FATES,
   lookAtDelayed,
-} from '../../health/delayed.ts';
-import { removalEffects } from '../../health/deletion.ts';
+} from '../../reports/delayed.ts';
+import { removalEffects } from '../../reports/deletion.ts';
 import type { Context } from './context.ts';
 
 /** One attempt, so that a failing look does not hold up its command. */

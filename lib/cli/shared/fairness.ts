@@ -1,8 +1,9 @@
 /** The flags of fair delivery, which groups and queues share (SPEC K1, K10). */
 
 import type { Command } from 'commander';
+import { UsageError } from '../../core/usage-error.ts';
 import { asFields } from '../../wire/fields.ts';
-import { countPerPeriod, integer, UsageError } from './arguments.ts';
+import { countPerPeriod, integer } from './arguments.ts';
 
 interface RateFlags {
   readonly ratePerKey?: ReturnType<typeof countPerPeriod>;

@@ -1,9 +1,10 @@
 /** The flags that make up the filter of a read or a group. Every repetition counts (SPEC F11). */
 
 import type { Command } from 'commander';
-import type { Filter } from '../../client/filter.ts';
+import type { Filter } from '../../client/read/filter.ts';
+import { UsageError } from '../../core/usage-error.ts';
 import { asFields } from '../../wire/fields.ts';
-import { pairs, UsageError } from './arguments.ts';
+import { pairs } from './arguments.ts';
 import { collecting } from './repeated-flags.ts';
 
 type HeaderValues = ReadonlyMap<string, readonly string[]>;

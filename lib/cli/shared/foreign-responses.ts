@@ -1,8 +1,8 @@
 /** Explains a successful response that is not one of Varve's API. The client trusts the fields of a response. */
 import { debuglog } from 'node:util';
-import { ClientError } from '../../client/client-error.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
 import { WRONG_TEMPLATE } from '../../core/emulator-url.ts';
-import { VERSION } from '../../version.ts';
+import { VERSION } from '../../core/version.ts';
 
 const debug = debuglog('varve');
 

@@ -2,10 +2,10 @@
 
 import type { Command } from 'commander';
 import type { Client, ImportResult, Preview, Removals } from '../../client/connect.ts';
-import { optional } from '../../health/loading.ts';
-import { isFailedPreview, removalNotes } from '../../health/removals.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { optional } from '../../reports/loading.ts';
+import { isFailedPreview, removalNotes } from '../../reports/removals.ts';
 import { asFields } from '../../wire/fields.ts';
-import { UsageError } from './arguments.ts';
 import type { Context } from './context.ts';
 
 interface GuardFlags {

@@ -1,7 +1,7 @@
 /** An error that lists several problems is printed as several lines. Any other stays on one. */
-import { ClientError } from '../../client/client-error.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
+import { UsageError } from '../../core/usage-error.ts';
 import { asFields } from '../../wire/fields.ts';
-import { UsageError } from './arguments.ts';
 
 export class ProblemList extends UsageError {
   constructor(problems: readonly string[]) {

@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { proxyUrlProblem, usesProxy } from '../../core/outgoing-proxy.ts';
-import { UsageError } from './arguments.ts';
-import { node24, supervise } from './tools.ts';
+import { UsageError } from '../../core/usage-error.ts';
+import { node24, supervise } from '../../system/tools.ts';
 
 const NODE_FLAG = '--use-env-proxy';
 const HAS_PROXY_SUPPORT = process.allowedNodeEnvironmentFlags.has(NODE_FLAG);

@@ -1,9 +1,9 @@
 /** Finds the values that policies give to a queue, as the service does (SPEC Q19). */
 import type { Client } from '../../client/connect.ts';
-import type { Fields } from '../../core/log/field-table.ts';
 import type { AppliedPolicy } from '../../core/policies/applied-policy.ts';
 import type { Policy } from '../../core/policies/policy.ts';
-import { collect } from '../../health/loading.ts';
+import type { Fields } from '../../core/values/field-table.ts';
+import { collect } from '../../reports/loading.ts';
 
 /** The values that policies will give a queue with these declared settings. Undefined if that is unknown. */
 export type PolicyLookup = (name: string, declared: Fields) => Promise<AppliedPolicy | undefined>;

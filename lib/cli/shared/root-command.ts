@@ -2,7 +2,7 @@
 
 import { Command, type CommanderError } from 'commander';
 import { printableLines } from '../../core/quote.ts';
-import { VERSION } from '../../version.ts';
+import { VERSION } from '../../core/version.ts';
 
 export const EXIT = { failed: 1, usage: 2, notFound: 3, unavailable: 4, denied: 5 };
 

@@ -2,7 +2,7 @@
 
 import process from 'node:process';
 import type { Command } from 'commander';
-import type { SettingSource } from '../../config/store-config.ts';
+import type { SettingSource } from '../../server/config/store-config.ts';
 import { examples, flagsOf, notAFlag, repeated } from './arguments.ts';
 import { createRootCommand, exitCodeOfParser } from './root-command.ts';
 

@@ -1,5 +1,5 @@
 /** In a list for people, the settings of a stream or queue are those in effect, with their source (SPEC POL19). */
-import { chosenInEffect, type EffectiveSettings } from '../../health/setting-text.ts';
+import { chosenInEffect, type EffectiveSettings } from '../../reports/setting-text.ts';
 import type { Context } from './context.ts';
 
 interface Entry {

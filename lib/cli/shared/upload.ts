@@ -3,8 +3,8 @@
  * Line numbers serve as publishing ids, which makes retries and resumed runs idempotent.
  */
 
-import { ClientError } from '../../client/client-error.ts';
-import type { OutgoingMessage } from '../../client/outgoing-message.ts';
+import type { OutgoingMessage } from '../../client/publish/outgoing-message.ts';
+import { ClientError } from '../../client/shared/client-error.ts';
 import { asFields } from '../../wire/fields.ts';
 
 export interface Line {

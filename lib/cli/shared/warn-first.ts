@@ -1,7 +1,7 @@
 /** The warning that depends on what a command does not send to the service (SPEC T38). */
 import type { Command } from 'commander';
 import { DELAY_MS_MAX } from '../../core/delayed/delay.ts';
-import { durationType } from '../../core/log/field-table.ts';
+import { durationType } from '../../core/values/field-table.ts';
 import { unitWarning } from '../../core/warnings/entry-warnings.ts';
 import type { Context } from './context.ts';
 

@@ -3,9 +3,9 @@
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useRef } from 'preact/hooks';
 import type { DelayedSelection, Preview } from '../../client/connect.ts';
-import { removalEffects } from '../../health/deletion.ts';
-import { removalNotes } from '../../health/removals.ts';
-import { backlogNote, leftBehindNote } from '../../health/units.ts';
+import { removalEffects } from '../../reports/deletion.ts';
+import { removalNotes } from '../../reports/removals.ts';
+import { backlogNote, leftBehindNote } from '../../reports/units.ts';
 import { asFields } from '../../wire/fields.ts';
 import { Action } from '../shared/action.tsx';
 import { Input, type Values } from '../shared/forms.tsx';

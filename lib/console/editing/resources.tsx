@@ -1,7 +1,7 @@
 /** The editors of streams, queues, super streams, exchanges and groups. */
 import type { VNode } from 'preact';
 import type { Client, Group } from '../../client/connect.ts';
-import { shownSettings } from '../../health/setting-text.ts';
+import { shownSettings } from '../../reports/setting-text.ts';
 import { href, navigate } from '../shared/location.ts';
 import { client, declared, permits } from '../shared/session.ts';
 import { confirmation, creation, Editor } from './editor.tsx';

@@ -1,8 +1,8 @@
 /** Redrives or discards some or all of a group's dead messages. */
 import type { ComponentChildren as Children, VNode } from 'preact';
 import type { Group } from '../../client/connect.ts';
-import { planDead } from '../../health/plans.ts';
-import { plural } from '../../health/units.ts';
+import { planDead } from '../../reports/plans.ts';
+import { plural } from '../../reports/units.ts';
 import { Action } from '../shared/action.tsx';
 import { counted, type Selectors, selectorsOf } from '../shared/counted.tsx';
 import { useMayRepair, useSelection } from '../shared/scope.ts';

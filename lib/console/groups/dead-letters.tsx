@@ -2,10 +2,10 @@
 
 import type { VNode } from 'preact';
 import type { ErrorCounts, GroupInfo } from '../../client/connect.ts';
-import { HIDDEN_NAME } from '../../health/dead-letter-text.ts';
-import type { Finding } from '../../health/diagnosis.ts';
-import { diagnoseRoute } from '../../health/topology.ts';
-import { plural } from '../../health/units.ts';
+import { HIDDEN_NAME } from '../../reports/dead-letter-text.ts';
+import type { Finding } from '../../reports/diagnosis.ts';
+import { diagnoseRoute } from '../../reports/topology.ts';
+import { plural } from '../../reports/units.ts';
 import { href } from '../shared/location.ts';
 import { cached, useFollow, usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';

@@ -3,8 +3,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Delivery, Group, GroupInfo } from '../../client/connect.ts';
-import { type DescribedGroup, type HeldMessage, keyAt, streamOf } from '../../health/held.ts';
-import { loadEach } from '../../health/loading.ts';
+import { type DescribedGroup, type HeldMessage, keyAt, streamOf } from '../../reports/held.ts';
+import { loadEach } from '../../reports/loading.ts';
 import { time } from '../shared/format.ts';
 import { Form, Input } from '../shared/forms.tsx';
 import { historyLink, KeyLink } from '../shared/key-link.tsx';

@@ -1,8 +1,8 @@
 /** Dead or waiting messages counted by error type, with an action for each type. */
 import type { VNode } from 'preact';
 import type { ErrorCounts, Group } from '../../client/connect.ts';
-import { exampleText } from '../../health/diagnosis.ts';
-import { count, keyText } from '../../health/units.ts';
+import { exampleText } from '../../reports/diagnosis.ts';
+import { count, keyText } from '../../reports/units.ts';
 import { time } from '../shared/format.ts';
 import { KeyLink } from '../shared/key-link.tsx';
 import { Await, Card, Problem, Table } from '../shared/layout.tsx';

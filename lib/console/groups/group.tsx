@@ -2,10 +2,10 @@
 
 import type { VNode } from 'preact';
 import type { Group, GroupInfo } from '../../client/connect.ts';
-import { backlogOf } from '../../health/backlog.ts';
-import { isHeld, severity } from '../../health/diagnosis.ts';
-import { groupRetriesText } from '../../health/setting-text.ts';
-import { count } from '../../health/units.ts';
+import { backlogOf } from '../../reports/backlog.ts';
+import { isHeld, severity } from '../../reports/diagnosis.ts';
+import { groupRetriesText } from '../../reports/setting-text.ts';
+import { count } from '../../reports/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { CreateGroup, EditGroup, groupOf, type Parent } from '../editing/resources.tsx';
 import { Findings } from '../health/findings.tsx';

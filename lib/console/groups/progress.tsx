@@ -1,10 +1,10 @@
 /** The top of a group's page: its state, position, rate and time left, and the message that holds it. */
 import type { VNode } from 'preact';
 import type { GroupInfo } from '../../client/connect.ts';
-import { isHeld, severity, stateOf } from '../../health/diagnosis.ts';
-import { type DescribedGroup, firstHeld, heldText } from '../../health/held.ts';
-import { diagnoseRetries } from '../../health/retried.ts';
-import { count, duration } from '../../health/units.ts';
+import { isHeld, severity, stateOf } from '../../reports/diagnosis.ts';
+import { type DescribedGroup, firstHeld, heldText } from '../../reports/held.ts';
+import { diagnoseRetries } from '../../reports/retried.ts';
+import { count, duration } from '../../reports/units.ts';
 import type { Parent } from '../editing/resources.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
 import { record, type Sample } from '../health/history.ts';

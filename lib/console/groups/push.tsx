@@ -3,8 +3,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Push, PushInfo } from '../../client/connect.ts';
-import { errorText, failingKeysText, refusedMessage } from '../../health/diagnosis.ts';
-import { count, plural } from '../../health/units.ts';
+import { errorText, failingKeysText, refusedMessage } from '../../reports/diagnosis.ts';
+import { count, plural } from '../../reports/units.ts';
 import { confirmation, Delete, Editor } from '../editing/editor.tsx';
 import { Action } from '../shared/action.tsx';
 import { time } from '../shared/format.ts';

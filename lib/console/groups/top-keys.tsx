@@ -1,7 +1,7 @@
 /** The keys of a fair queue or group with the most messages waiting, in flight and retrying. */
 import type { VNode } from 'preact';
 import type { KeyLoad } from '../../client/connect.ts';
-import { count, plural } from '../../health/units.ts';
+import { count, plural } from '../../reports/units.ts';
 import { asFields } from '../../wire/fields.ts';
 import { time } from '../shared/format.ts';
 import { KeyLink } from '../shared/key-link.tsx';

@@ -1,8 +1,8 @@
 /** The messages of a group or queue that wait for a backoff or delay, and the retry that makes them due now. */
 import type { VNode } from 'preact';
 import type { Group, Retried } from '../../client/connect.ts';
-import { retryText } from '../../health/retry-text.ts';
-import { keyText } from '../../health/units.ts';
+import { retryText } from '../../reports/retry-text.ts';
+import { keyText } from '../../reports/units.ts';
 import { Action, type Controls } from '../shared/action.tsx';
 import { noticeParts } from '../shared/format.ts';
 import { NoticeText } from '../shared/key-link.tsx';

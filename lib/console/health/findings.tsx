@@ -1,7 +1,7 @@
 /** Shows a diagnosis. */
 import type { VNode } from 'preact';
-import { commandLine } from '../../health/command-line.ts';
-import type { Finding, Remedy } from '../../health/diagnosis.ts';
+import { commandLine } from '../../reports/command-line.ts';
+import type { Finding, Remedy } from '../../reports/diagnosis.ts';
 import { NoticeText } from '../shared/key-link.tsx';
 import { Badge } from '../shared/layout.tsx';
 import { useConnected } from '../shared/polling.ts';

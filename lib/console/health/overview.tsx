@@ -2,9 +2,9 @@
 
 import type { VNode } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
-import { severity, stateOf } from '../../health/diagnosis.ts';
-import { diagnoseDisk, loadFullDisk } from '../../health/full-disk.ts';
-import { count } from '../../health/units.ts';
+import { severity, stateOf } from '../../reports/diagnosis.ts';
+import { diagnoseDisk, loadFullDisk } from '../../reports/full-disk.ts';
+import { count } from '../../reports/units.ts';
 import { Create } from '../editing/resources.tsx';
 import { Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';

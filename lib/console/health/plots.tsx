@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import UPlot from 'uplot';
-import { bytes, count, duration } from '../../health/units.ts';
+import { bytes, count, duration } from '../../reports/units.ts';
 import { time } from '../shared/format.ts';
 import { useEvent } from '../shared/polling.ts';
 import type { Sample } from './history.ts';

@@ -1,8 +1,8 @@
 /** Loads the rows of the overview. The partitions of a super stream share one row. */
 
-import { diagnoseFailure, type Finding, mqttRoleOf, severity } from '../../health/diagnosis.ts';
-import { loadEach, optional, withoutHttpAdvice } from '../../health/loading.ts';
-import { partitionOwners } from '../../health/topology.ts';
+import { diagnoseFailure, type Finding, mqttRoleOf, severity } from '../../reports/diagnosis.ts';
+import { loadEach, optional, withoutHttpAdvice } from '../../reports/loading.ts';
+import { partitionOwners } from '../../reports/topology.ts';
 import { loadQueue } from '../queues/queue-status.ts';
 import { href } from '../shared/location.ts';
 import { loadPage } from '../shared/paging.tsx';

@@ -1,5 +1,5 @@
 /** Finds the streams and queues that may need attention without visiting each. */
-import { diagnose, severity } from '../../health/diagnosis.ts';
+import { diagnose, severity } from '../../reports/diagnosis.ts';
 
 export type Kind = 'streams' | 'queues';
 

@@ -1,6 +1,6 @@
 /** One key in a group: its pause, errors and unfinished messages, with the actions that affect no other key. */
 import type { VNode } from 'preact';
-import { keyText } from '../../health/units.ts';
+import { keyText } from '../../reports/units.ts';
 import { groupOf, type Parent } from '../editing/resources.tsx';
 import { DeadAction } from '../groups/dead-action.tsx';
 import { Deliveries } from '../groups/deliveries.tsx';

@@ -2,8 +2,8 @@
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { ErrorCounts, Group, GroupInfo, QueueInfo } from '../../client/connect.ts';
-import { failingKeysText } from '../../health/diagnosis.ts';
-import { plural } from '../../health/units.ts';
+import { failingKeysText } from '../../reports/diagnosis.ts';
+import { plural } from '../../reports/units.ts';
 import { directQueueOf } from '../groups/dead-letters.tsx';
 import { time } from '../shared/format.ts';
 import { Heading, Problem } from '../shared/layout.tsx';

@@ -1,9 +1,9 @@
 /** One key in a queue: its pause, errors and messages, with the actions that affect no other key. */
 import type { VNode } from 'preact';
-import { discardText } from '../../health/discard-text.ts';
-import { planWaiting } from '../../health/plans.ts';
-import { effectiveValues } from '../../health/setting-text.ts';
-import { keyText } from '../../health/units.ts';
+import { discardText } from '../../reports/discard-text.ts';
+import { planWaiting } from '../../reports/plans.ts';
+import { effectiveValues } from '../../reports/setting-text.ts';
+import { keyText } from '../../reports/units.ts';
 import { RetryNow, WaitingTypes } from '../groups/waiting.tsx';
 import { PeekedMessages, usePeek } from '../queues/peek.tsx';
 import { activityOf, hasFailures } from '../queues/queue-status.ts';

@@ -1,11 +1,11 @@
 /** The kept messages of a queue, group or exchange, on the page of that source (SPEC DL27). */
 import type { VNode } from 'preact';
 import type { KeptCount, KeptMessages } from '../../client/connect.ts';
-import { causeText } from '../../health/diagnosis.ts';
-import { keptFailureOf } from '../../health/kept.ts';
-import { collect } from '../../health/loading.ts';
-import { planKept } from '../../health/plans.ts';
-import { count, keyText, plural } from '../../health/units.ts';
+import { causeText } from '../../reports/diagnosis.ts';
+import { keptFailureOf } from '../../reports/kept.ts';
+import { collect } from '../../reports/loading.ts';
+import { planKept } from '../../reports/plans.ts';
+import { count, keyText, plural } from '../../reports/units.ts';
 import { Action } from '../shared/action.tsx';
 import { counted, selectorsOf } from '../shared/counted.tsx';
 import { time } from '../shared/format.ts';

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { DeliveredMessage, QueueInfo } from '../../client/connect.ts';
-import { count, plural } from '../../health/units.ts';
+import { count, plural } from '../../reports/units.ts';
 import { ErrorTypes } from '../groups/error-types.tsx';
 import { Action } from '../shared/action.tsx';
 import { Form, Input, type Values } from '../shared/forms.tsx';

@@ -1,11 +1,11 @@
 /** Loads a queue, and records a sample for the plots. */
 import type { QueueInfo } from '../../client/connect.ts';
-import { diagnoseDamage, diagnoseQueue, type Finding } from '../../health/diagnosis.ts';
-import { diagnoseKept, isKeepingQueue, type KeptOwner, loadKeptOwner } from '../../health/kept.ts';
-import { collect, optional } from '../../health/loading.ts';
-import { effectiveValues } from '../../health/setting-text.ts';
-import { diagnoseExcess, loadQueueExcess } from '../../health/storage.ts';
-import { deadLetterQueues, LISTED_MAX } from '../../health/topology.ts';
+import { diagnoseDamage, diagnoseQueue, type Finding } from '../../reports/diagnosis.ts';
+import { diagnoseKept, isKeepingQueue, type KeptOwner, loadKeptOwner } from '../../reports/kept.ts';
+import { collect, optional } from '../../reports/loading.ts';
+import { effectiveValues } from '../../reports/setting-text.ts';
+import { diagnoseExcess, loadQueueExcess } from '../../reports/storage.ts';
+import { deadLetterQueues, LISTED_MAX } from '../../reports/topology.ts';
 import { routeFindings } from '../groups/dead-letters.tsx';
 import { record, type Sample, stalledMs } from '../health/history.ts';
 import { cached } from '../shared/polling.ts';

@@ -2,10 +2,10 @@
 
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import { mqttRoleOf } from '../../health/diagnosis.ts';
-import { keptTotal } from '../../health/kept.ts';
-import { effectiveValues, queueRetriesText } from '../../health/setting-text.ts';
-import { bytes, count, duration } from '../../health/units.ts';
+import { mqttRoleOf } from '../../reports/diagnosis.ts';
+import { keptTotal } from '../../reports/kept.ts';
+import { effectiveValues, queueRetriesText } from '../../reports/setting-text.ts';
+import { bytes, count, duration } from '../../reports/units.ts';
 import { Edit } from '../editing/resources.tsx';
 import { PushCard } from '../groups/push.tsx';
 import { TopKeys } from '../groups/top-keys.tsx';

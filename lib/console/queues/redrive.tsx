@@ -1,9 +1,9 @@
 /** Redrives some or all of the dead letters in a queue. It never moves a message that has not died. */
 import type { ComponentChildren as Children, VNode } from 'preact';
 import type { DeliveredMessage, Redriven } from '../../client/connect.ts';
-import { planWaiting } from '../../health/plans.ts';
-import { destinationsText, noReturnAdvice } from '../../health/redriven.ts';
-import { count, plural } from '../../health/units.ts';
+import { planWaiting } from '../../reports/plans.ts';
+import { destinationsText, noReturnAdvice } from '../../reports/redriven.ts';
+import { count, plural } from '../../reports/units.ts';
 import { asFields } from '../../wire/fields.ts';
 import { Action, type Controls } from '../shared/action.tsx';
 import { counted, type Selectors, selectorsOf } from '../shared/counted.tsx';

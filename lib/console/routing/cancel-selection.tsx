@@ -1,8 +1,8 @@
 /** Cancels the delayed messages that the page's filter selects. */
 import type { VNode } from 'preact';
 import type { DelayedSelection } from '../../client/connect.ts';
-import { delayedFigure } from '../../health/delayed.ts';
-import { count, plural } from '../../health/units.ts';
+import { delayedFigure } from '../../reports/delayed.ts';
+import { count, plural } from '../../reports/units.ts';
 import { Action, type Previewed } from '../shared/action.tsx';
 import { client, permits } from '../shared/session.ts';
 

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { Binding, Exchange, OutgoingMessage } from '../../client/connect.ts';
-import { UNBOUND_EFFECT } from '../../health/setting-text.ts';
+import { UNBOUND_EFFECT } from '../../reports/setting-text.ts';
 import { asFields } from '../../wire/fields.ts';
 import { Delete, Editor } from '../editing/editor.tsx';
 import { Create } from '../editing/resources.tsx';

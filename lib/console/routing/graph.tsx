@@ -1,7 +1,7 @@
 /** Draws the routes from exchanges to their destinations. It is a nested list, so it also works without sight or a mouse. */
 import type { VNode } from 'preact';
 import type { Binding, ExchangeInfo } from '../../client/connect.ts';
-import { optional } from '../../health/loading.ts';
+import { optional } from '../../reports/loading.ts';
 import { valueText } from '../shared/format.ts';
 import { Await, Card, Scroll } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';

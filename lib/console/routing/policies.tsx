@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { PolicyEntry } from '../../client/connect.ts';
-import { optional } from '../../health/loading.ts';
+import { optional } from '../../reports/loading.ts';
 import { confirmation, Delete, Editor } from '../editing/editor.tsx';
 import { valueText } from '../shared/format.ts';
 import { Await, Heading, Table, Tabs } from '../shared/layout.tsx';

@@ -1,8 +1,8 @@
 /** Reminders and recurring jobs, with their coming times and last outcomes. */
 import type { VNode } from 'preact';
 import type { ScheduleEntry } from '../../client/connect.ts';
-import { optional } from '../../health/loading.ts';
-import { timingText } from '../../health/units.ts';
+import { optional } from '../../reports/loading.ts';
+import { timingText } from '../../reports/units.ts';
 import { confirmation, Delete } from '../editing/editor.tsx';
 import { Action } from '../shared/action.tsx';
 import { parseJson, time, withZone } from '../shared/format.ts';

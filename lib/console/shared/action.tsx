@@ -1,8 +1,8 @@
 /** The dialog that every change goes through. Confirming does what it showed, and no more (SPEC CF5). */
 import { type ComponentChildren as Children, Fragment, type VNode } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { withoutHttpAdvice } from '../../health/loading.ts';
-import { count } from '../../health/units.ts';
+import { withoutHttpAdvice } from '../../reports/loading.ts';
+import { count } from '../../reports/units.ts';
 import { Form, type Values, valuesOf } from './forms.tsx';
 import { Problem } from './layout.tsx';
 import type { Loaded } from './polling.ts';

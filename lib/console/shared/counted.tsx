@@ -1,7 +1,7 @@
 /** The previews of discards and redrives, which count the selected messages and then take no others (SPEC CF2). */
 import type { VNode } from 'preact';
-import { emptySelectionHint, type Plan } from '../../health/plans.ts';
-import { plural } from '../../health/units.ts';
+import { emptySelectionHint, type Plan } from '../../reports/plans.ts';
+import { plural } from '../../reports/units.ts';
 import type { Controls, Previewed } from './action.tsx';
 import { Input, type Values } from './forms.tsx';
 

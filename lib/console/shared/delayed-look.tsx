@@ -1,7 +1,7 @@
 /** A destination's delayed messages. A look can read thousands of items, so it is repeated rarely, or when one falls due. */
 import type { VNode } from 'preact';
 import { useContext, useRef } from 'preact/hooks';
-import { delayedSummary, lookAtDelayed } from '../../health/delayed.ts';
+import { delayedSummary, lookAtDelayed } from '../../reports/delayed.ts';
 import { time } from './format.ts';
 import { href } from './location.ts';
 import { Session, useFollow } from './polling.ts';

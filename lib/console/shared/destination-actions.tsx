@@ -1,9 +1,9 @@
 /** Publish, purge and delete, for a stream or a queue. */
 
 import type { VNode } from 'preact';
-import { removalEffects } from '../../health/deletion.ts';
-import { planPurge } from '../../health/plans.ts';
-import { plural } from '../../health/units.ts';
+import { removalEffects } from '../../reports/deletion.ts';
+import { planPurge } from '../../reports/plans.ts';
+import { plural } from '../../reports/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { Action, type Previewed } from './action.tsx';
 import { time } from './format.ts';

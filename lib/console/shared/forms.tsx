@@ -2,7 +2,7 @@
 
 import { type ComponentChildren as Children, createContext, type VNode } from 'preact';
 import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { withoutHttpAdvice } from '../../health/loading.ts';
+import { withoutHttpAdvice } from '../../reports/loading.ts';
 import { asFields } from '../../wire/fields.ts';
 import { Problem } from './layout.tsx';
 

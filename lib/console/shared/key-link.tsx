@@ -1,7 +1,7 @@
 /** Keys as links, alone and within a notice. A key only ever becomes a text node and a query parameter. */
 import type { VNode } from 'preact';
 import { useContext } from 'preact/hooks';
-import { keyText } from '../../health/units.ts';
+import { keyText } from '../../reports/units.ts';
 import { keyFilter, noticeParts } from './format.ts';
 import { href } from './location.ts';
 import { Scope } from './scope.ts';

@@ -2,7 +2,7 @@
 
 import { type ComponentChildren as Children, isValidElement, type VNode } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { withoutHttpAdvice } from '../../health/loading.ts';
+import { withoutHttpAdvice } from '../../reports/loading.ts';
 import { asFields } from '../../wire/fields.ts';
 import { valueText } from './format.ts';
 import type { Loaded } from './polling.ts';

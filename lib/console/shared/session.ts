@@ -1,6 +1,6 @@
 /** The connection to the service that served the page. The credentials last as long as the tab. */
 import { type Client, type ConnectOptions, connect } from '../../client/connect.ts';
-import { type Permits, permitsOf } from '../../health/scopes.ts';
+import { type Permits, permitsOf } from '../../reports/scopes.ts';
 
 export const BASE_URL = location.origin + location.pathname.replace(/\/$/, '');
 const STORAGE_KEY = `varve credentials ${BASE_URL}`;

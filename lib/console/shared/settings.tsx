@@ -1,8 +1,8 @@
 /** The settings in effect on a resource, and where each comes from. */
 import type { ComponentChildren, VNode } from 'preact';
 import type { StreamInfo } from '../../client/connect.ts';
-import { shownEffectiveSettings, shownSettings } from '../../health/setting-text.ts';
-import { bytes, plural } from '../../health/units.ts';
+import { shownEffectiveSettings, shownSettings } from '../../reports/setting-text.ts';
+import { bytes, plural } from '../../reports/units.ts';
 import { valueText } from './format.ts';
 import { Badge, Card, Fields, Table } from './layout.tsx';
 import { href } from './location.ts';

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
 import type { Gap, Message, StreamInfo } from '../../client/connect.ts';
-import { count } from '../../health/units.ts';
+import { count } from '../../reports/units.ts';
 import { headerPairs, parseFilter, position, time } from '../shared/format.ts';
 import { Form, Input } from '../shared/forms.tsx';
 import { KeyLink } from '../shared/key-link.tsx';

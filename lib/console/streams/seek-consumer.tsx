@@ -1,6 +1,6 @@
 /** Moves a consumer's stored offset. */
 import type { VNode } from 'preact';
-import { seekOffset } from '../../health/seek-offset.ts';
+import { seekOffset } from '../../reports/seek-offset.ts';
 import { Action } from '../shared/action.tsx';
 import { position } from '../shared/format.ts';
 import { PositionInput, type Values } from '../shared/forms.tsx';

@@ -1,7 +1,7 @@
 /** Segments and reader positions on one offset axis, with the reason that retention keeps the oldest. */
 import type { VNode } from 'preact';
 import type { SegmentInfo } from '../../client/connect.ts';
-import { bytes, count, plural } from '../../health/units.ts';
+import { bytes, count, plural } from '../../reports/units.ts';
 import { time } from '../shared/format.ts';
 import { Await, Badge, Card, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';

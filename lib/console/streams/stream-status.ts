@@ -1,11 +1,11 @@
 /** Loads a stream or super stream with its readers, and records a sample for the plots. */
 
 import type { ConsumerInfo, GroupInfo, StreamInfo } from '../../client/connect.ts';
-import { backlogOf } from '../../health/backlog.ts';
-import { diagnoseCache, diagnoseGroup, type Finding } from '../../health/diagnosis.ts';
-import { loadEach, optional } from '../../health/loading.ts';
-import { diagnoseExcess } from '../../health/storage.ts';
-import { partitionOwners } from '../../health/topology.ts';
+import { backlogOf } from '../../reports/backlog.ts';
+import { diagnoseCache, diagnoseGroup, type Finding } from '../../reports/diagnosis.ts';
+import { loadEach, optional } from '../../reports/loading.ts';
+import { diagnoseExcess } from '../../reports/storage.ts';
+import { partitionOwners } from '../../reports/topology.ts';
 import { routeFindings } from '../groups/dead-letters.tsx';
 import { digest, extended, record, type Sample, stalledMs } from '../health/history.ts';
 import { cached } from '../shared/polling.ts';

@@ -1,7 +1,7 @@
 /** One stream, with tabs for its messages, readers, storage and settings. */
 
 import type { VNode } from 'preact';
-import { bytes, count, plural } from '../../health/units.ts';
+import { bytes, count, plural } from '../../reports/units.ts';
 import { Edit } from '../editing/resources.tsx';
 import { GroupTable, StoppedGroups } from '../groups/group.tsx';
 import { Advice } from '../health/findings.tsx';

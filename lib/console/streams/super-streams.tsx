@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { SuperStream } from '../../client/connect.ts';
-import { bytes, count } from '../../health/units.ts';
+import { bytes, count } from '../../reports/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { Create, Edit } from '../editing/resources.tsx';
 import { GroupTable, StoppedGroups } from '../groups/group.tsx';

@@ -1,7 +1,7 @@
 /** Keeps the names of other resources out of responses and errors, unless the caller has a scope on them (SPEC A5). */
 
 import { isDefaultExchange } from '../dead-letters/target.ts';
-import type { Fields } from '../log/field-table.ts';
+import type { Fields } from '../values/field-table.ts';
 import { mayKnow, type Principal } from './permission.ts';
 
 /** Reserved, so no resource has this name and no setting accepts it. */

@@ -5,11 +5,11 @@
 
 import { asFields, isFields } from '../../wire/fields.ts';
 import { DELAYED_TYPE } from '../exchanges/exchange.ts';
-import { formatDuration } from '../log/duration.ts';
-import { FieldError, type Fields, type FieldTable, namesWhere } from '../log/field-table.ts';
 import { type AmqpRole, DEDUPLICATION_FIELDS, STREAM_FIELDS } from '../log/settings.ts';
 import { QUEUE_FIELDS, QUEUE_ONLY } from '../queues/queue-settings.ts';
 import { describeValue } from '../quote.ts';
+import { formatDuration } from '../values/duration.ts';
+import { FieldError, type Fields, type FieldTable, namesWhere } from '../values/field-table.ts';
 
 function withRole(
   table: Readonly<Record<string, { readonly roles: { readonly amqp: AmqpRole } }>>,

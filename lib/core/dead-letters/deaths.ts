@@ -14,7 +14,7 @@ import {
 } from '../groups/failure-reason.ts';
 import type { RetryPolicy } from '../groups/group.ts';
 import { common, type OffsetRuns } from '../groups/offset-runs.ts';
-import type { Fields } from '../log/field-table.ts';
+import type { Fields } from '../values/field-table.ts';
 import { type CopyPlan, DEATH_REASONS, type DeathReason } from './outbox.ts';
 
 export interface Death {

@@ -3,16 +3,16 @@
 import { routingKeyError } from '../exchanges/binding.ts';
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../exchanges/exchange.ts';
 import type { RoutedHeaders } from '../exchanges/headers-matcher.ts';
-import type { AliasTable } from '../log/field-aliases.ts';
+import { parseQueueName } from '../log/ids.ts';
+import { NAME_BYTES_MAX } from '../log/limits.ts';
+import type { AliasTable } from '../values/field-aliases.ts';
 import {
   type FieldTable,
   type FieldType,
   invalidSetting,
   textType,
   type ValuesOf,
-} from '../log/field-table.ts';
-import { parseQueueName } from '../log/ids.ts';
-import { NAME_BYTES_MAX } from '../log/limits.ts';
+} from '../values/field-table.ts';
 
 export interface DeadLetterTarget {
   /** Empty for the default exchange. */

@@ -5,8 +5,8 @@
 
 import { exactNumber } from '../exact-number.ts';
 import { RawNumber } from '../filter/raw-json.ts';
-import { parseInstant } from '../log/instant.ts';
 import { describeValue } from '../quote.ts';
+import { parseInstant } from '../values/instant.ts';
 
 /** 10 years. A longer delay is probably a mistake. */
 export const DELAY_MS_MAX = 315_360_000_000;

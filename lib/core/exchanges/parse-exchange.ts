@@ -1,13 +1,14 @@
 /** Parses, serializes and compares exchange declarations (SPEC X1, X9, X10). */
 
 import { DIALECTS } from '../amqp/dialect.ts';
+import { DEDUPLICATION_FIELDS } from '../log/settings.ts';
 import type {
   Fields,
   FieldTable,
   FormattedSetting,
   RejectedSetting,
   ValuesOf,
-} from '../log/field-table.ts';
+} from '../values/field-table.ts';
 import {
   compareFields,
   customType,
@@ -19,8 +20,7 @@ import {
   objectType,
   parseFields,
   tryParse,
-} from '../log/field-table.ts';
-import { DEDUPLICATION_FIELDS } from '../log/settings.ts';
+} from '../values/field-table.ts';
 import type { ExchangeName, ExchangeSettings, ExchangeType } from './exchange.ts';
 import {
   DELAYED_TYPE,

@@ -1,7 +1,7 @@
 /** Recognizes a request to pause a key that will not do what its sender meant (SPEC K11). */
 import type { GroupView } from '../groups/group-view.ts';
 import { common, type OffsetRuns } from '../groups/offset-runs.ts';
-import { looksLikeSeconds } from '../log/bare-durations.ts';
+import { looksLikeSeconds } from '../values/bare-durations.ts';
 import type { Warning } from '../warnings/warning.ts';
 import { linesOf } from './group-lines.ts';
 import { TICK_MS } from './key-rate.ts';

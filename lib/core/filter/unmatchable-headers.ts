@@ -1,10 +1,10 @@
 /** Finds the headers whose type keeps a filter from matching them (SPEC F14, F15). */
 
 import { isFields } from '../../wire/fields.ts';
-import type { Fields } from '../log/field-table.ts';
 import { headerFields } from '../log/header-fields.ts';
 import { storedName } from '../log/http-headers.ts';
 import { hintPointer } from '../log/properties.ts';
+import type { Fields } from '../values/field-table.ts';
 import type { MessageFilter } from './filter.ts';
 
 export const NON_TEXT_TYPES = ['list', 'object', 'binary', 'number', 'boolean', 'null'] as const;

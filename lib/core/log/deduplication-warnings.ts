@@ -1,9 +1,9 @@
 /** Finds deduplication that cannot have its intended effect (SPEC M13, IN20). */
 import { asFields } from '../../wire/fields.ts';
 import { describeValue, quote } from '../quote.ts';
+import type { Fields } from '../values/field-table.ts';
 import type { Warning } from '../warnings/warning.ts';
 import { SMALL_CACHE_MAX, TTL_HEADER } from './deduplication.ts';
-import type { Fields } from './field-table.ts';
 import {
   DEDUPLICATION_HEADER,
   DEDUPLICATION_IGNORED,

@@ -3,9 +3,9 @@
  * strict because one invalid event would make readers reject a whole page.
  */
 import { quote } from '../quote.ts';
-import { isRfc3339 } from './instant.ts';
+import { isRfc3339 } from '../values/instant.ts';
+import { isUri, isUriReference } from '../values/uri.ts';
 import { checkContentType } from './message.ts';
-import { isUri, isUriReference } from './uri.ts';
 
 export type AttributeValue = string | number | boolean;
 

@@ -1,7 +1,7 @@
 /** Parses a message's headers, so that validation, authorization, routing and filters see the same names (SPEC A21). */
 
 import { isRawObject, parseRawJson, stringEnd } from '../filter/raw-json.ts';
-import type { Fields } from './field-table.ts';
+import type { Fields } from '../values/field-table.ts';
 
 /** The last of several fields with one name wins. Text that is not a JSON object has no fields. */
 export function headerFields(text: string): Fields {

@@ -2,9 +2,9 @@
 import { DELAY_HEADER } from '../delayed/delay.ts';
 import { unusableCoordinates } from '../filter/filter-headers.ts';
 import { describeValue, quote } from '../quote.ts';
+import type { Fields } from '../values/field-table.ts';
 import type { Misreading } from '../warnings/warning.ts';
 import { TTL_HEADER } from './deduplication.ts';
-import type { Fields } from './field-table.ts';
 
 export const DEDUPLICATION_HEADER = 'x-deduplication-header';
 const FILTER_VALUE = 'x-stream-filter-value';

@@ -1,6 +1,11 @@
 /** Parses stream settings. Queue settings are rejected by name (SPEC T16). */
 import { FIXED_FLAGS, QUEUE_ONLY } from '../queues/queue-settings.ts';
-import { type Fields, parseDeclared, type RejectedSetting, tryParse } from './field-table.ts';
+import {
+  type Fields,
+  parseDeclared,
+  type RejectedSetting,
+  tryParse,
+} from '../values/field-table.ts';
 import { SETTING_NAMES, type SettingName, STREAM_FIELDS, type StreamSettings } from './settings.ts';
 
 const QUEUE_SETTINGS = new Set([...QUEUE_ONLY, ...Object.keys(FIXED_FLAGS)]);

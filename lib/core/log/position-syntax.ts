@@ -3,8 +3,8 @@
  * JSON numbers arrive as decimal text (SPEC O12).
  */
 import { quote } from '../quote.ts';
-import { formatDuration, parseDuration } from './duration.ts';
-import { parseInstant } from './instant.ts';
+import { formatDuration, parseDuration } from '../values/duration.ts';
+import { parseInstant } from '../values/instant.ts';
 import { POSITION_CHARS_MAX } from './limits.ts';
 import type { Position } from './position.ts';
 

@@ -1,9 +1,9 @@
 /** Warnings about a position that a reader or group could not take as it was written (SPEC IN6, O19). */
 import { isAhead } from '../clock-skew.ts';
 import { plural } from '../plural.ts';
+import { EARLIEST_INTEGER_MS } from '../values/instant.ts';
 import type { Misreading, Warning } from '../warnings/warning.ts';
 import type { Offset } from './ids.ts';
-import { EARLIEST_INTEGER_MS } from './instant.ts';
 import type { Gap, Position, Start, TimeOutside } from './position.ts';
 import type { StreamState } from './stream-state.ts';
 

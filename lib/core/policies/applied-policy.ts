@@ -1,5 +1,5 @@
 /** The policy values that are stored with a resource, and how they combine with its own settings (SPEC POL3, POL5). */
-import type { Fields } from '../log/field-table.ts';
+import type { Fields } from '../values/field-table.ts';
 
 export type SettingSource = 'argument' | 'default' | `policy:${string}` | `operator:${string}`;
 

@@ -11,7 +11,7 @@ import {
   streamFields,
 } from '../amqp/declarations.ts';
 import { DELAYED_TYPE, EXCHANGE_TYPES, STANDARD_EXCHANGES } from '../exchanges/exchange.ts';
-import type { Fields } from '../log/field-table.ts';
+import type { Fields } from '../values/field-table.ts';
 import { type BrokerPolicy, brokerPolicy } from './broker-policies.ts';
 import type {
   Broker,

@@ -2,7 +2,7 @@
 
 import { isFields } from '../../wire/fields.ts';
 import { meansNone } from '../amqp/declarations.ts';
-import { compareFields, type Fields } from '../log/field-table.ts';
+import { compareFields, type Fields } from '../values/field-table.ts';
 import type { Broker, Definitions, Skip, Unsupported } from './definitions.ts';
 import { patternError } from './pattern.ts';
 import {

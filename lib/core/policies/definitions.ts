@@ -3,12 +3,12 @@
 import type { Dialect } from '../amqp/dialect.ts';
 import type { BindingArguments, DestinationName } from '../exchanges/binding.ts';
 import type { ExchangeName, ExchangeSettings } from '../exchanges/exchange.ts';
-import type { Fields } from '../log/field-table.ts';
 import type { StreamName } from '../log/ids.ts';
 import type { StreamSettings } from '../log/settings.ts';
 import type { QueueSettings } from '../queues/queue-settings.ts';
 import type { ScheduleDeclaration } from '../schedules/schedule.ts';
 import type { SuperStreamDeclaration, SuperStreamName } from '../super-streams/super-stream.ts';
+import type { Fields } from '../values/field-table.ts';
 import type { GroupDefinition } from './group-definition.ts';
 import type { Policy } from './policy.ts';
 import type { TargetDefinition } from './target-definition.ts';

@@ -1,8 +1,9 @@
 /** Finds declared limits that would have no effect, because a policy has lower ones (SPEC POL19). */
-import { type Fields, type FieldTable, formatValue } from '../log/field-table.ts';
+
 import { STREAM_FIELDS } from '../log/settings.ts';
 import { QUEUE_FIELDS } from '../queues/queue-settings.ts';
 import { quote } from '../quote.ts';
+import { type Fields, type FieldTable, formatValue } from '../values/field-table.ts';
 import type { Misreading } from '../warnings/warning.ts';
 import { type AppliedPolicy, overrides } from './applied-policy.ts';
 

@@ -7,18 +7,6 @@ import { parseExchangeName } from '../exchanges/exchange.ts';
 import { parseExchange } from '../exchanges/parse-exchange.ts';
 import { parseGroupName } from '../groups/group.ts';
 import { parseGroup } from '../groups/parse-group.ts';
-import {
-  customType,
-  enumType,
-  FieldError,
-  type Fields,
-  type FieldTable,
-  invalidSetting,
-  parseFields,
-  type RejectedSetting,
-  textType,
-  tryParse,
-} from '../log/field-table.ts';
 import { type ParsedName, parseName, parseStreamName, type StreamName } from '../log/ids.ts';
 import { CONTROL_BODY_BYTES_MAX } from '../log/limits.ts';
 import { parseSettings } from '../log/parse-settings.ts';
@@ -31,6 +19,18 @@ import {
   parseSuperStreamName,
   type SuperStreamDeclaration,
 } from '../super-streams/super-stream.ts';
+import {
+  customType,
+  enumType,
+  FieldError,
+  type Fields,
+  type FieldTable,
+  invalidSetting,
+  parseFields,
+  type RejectedSetting,
+  textType,
+  tryParse,
+} from '../values/field-table.ts';
 import { BrokerTranslator, brokerOf } from './broker-definitions.ts';
 import { rankedPolicies } from './broker-policies.ts';
 import { findSuperStreams } from './broker-super-streams.ts';

@@ -1,6 +1,6 @@
 /** Reads definitions that a program holds as plain objects, for checks outside the service. */
 import { asFields, isFields } from '../../wire/fields.ts';
-import { type Fields, tryParse } from '../log/field-table.ts';
+import { type Fields, tryParse } from '../values/field-table.ts';
 import type { Definitions, DefinitionsDocument } from './definitions.ts';
 import { parseDefinitions } from './parse-definitions.ts';
 

@@ -2,10 +2,10 @@
 
 import { isFields } from '../../wire/fields.ts';
 import type { GroupName } from '../groups/group.ts';
-import { compareFields, FieldError, type Fields, invalidSetting } from '../log/field-table.ts';
 import type { StreamName } from '../log/ids.ts';
 import { fieldsWithSecrets, keepsPause, parseTarget, targetFields } from '../push/parse-target.ts';
 import type { PushTarget } from '../push/target.ts';
+import { compareFields, FieldError, type Fields, invalidSetting } from '../values/field-table.ts';
 import type { GroupSource } from './group-definition.ts';
 
 export interface TargetDefinition {

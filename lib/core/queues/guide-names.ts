@@ -1,6 +1,6 @@
 /** Turns stored settings back into the aliases that the guide teaches, for text that people read (SPEC Q18). */
 import { isDefaultExchange } from '../dead-letters/target.ts';
-import type { Fields } from '../log/field-table.ts';
+import type { Fields } from '../values/field-table.ts';
 
 const ALIAS_OF: Readonly<Record<string, string>> = {
   delivery_limit: 'max_attempts',

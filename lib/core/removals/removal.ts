@@ -2,10 +2,10 @@
 
 import type { GroupSettings } from '../groups/group.ts';
 import { GROUP_FIELDS, groupFields } from '../groups/parse-group.ts';
-import type { Fields } from '../log/field-table.ts';
 import { effectiveSettings, STREAM_FIELDS, type StreamSettings } from '../log/settings.ts';
 import { tightenedFields } from '../log/tightening.ts';
 import { effectiveQueueSettings, QUEUE_FIELDS } from '../queues/queue-settings.ts';
+import type { Fields } from '../values/field-table.ts';
 
 export interface Change<Settings> {
   readonly before: Settings;

@@ -3,9 +3,9 @@
 import { asFields } from '../../wire/fields.ts';
 import { withUnitSymbols } from '../../wire/unit-words.ts';
 import { rethrowLoadFailure } from '../load-failure.ts';
-import { parseDuration } from '../log/duration.ts';
-import { invalidSetting } from '../log/field-table.ts';
 import { quote } from '../quote.ts';
+import { parseDuration } from '../values/duration.ts';
+import { invalidSetting } from '../values/field-table.ts';
 import { hasDates, isTimeZone } from './cron.ts';
 import { dialectDifference, quartzWeekdays } from './cron-dialects.ts';
 import { CRON_FIELDS, respelled } from './cron-fields.ts';

@@ -4,7 +4,9 @@ import { isFields } from '../../wire/fields.ts';
 import { DELAY_MS_MAX, parseDeliverAt } from '../delayed/delay.ts';
 import type { DestinationName } from '../exchanges/binding.ts';
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../exchanges/exchange.ts';
-import { formatDuration, parseDuration } from '../log/duration.ts';
+import { parseQueueName, parseStreamName } from '../log/ids.ts';
+import { quote } from '../quote.ts';
+import { formatDuration, parseDuration } from '../values/duration.ts';
 import {
   customType,
   durationType,
@@ -16,9 +18,7 @@ import {
   parseDeclared,
   pickFields,
   textType,
-} from '../log/field-table.ts';
-import { parseQueueName, parseStreamName } from '../log/ids.ts';
-import { quote } from '../quote.ts';
+} from '../values/field-table.ts';
 import { isTimeZone } from './cron.ts';
 import { CRON_CHARS_MAX, parseCron } from './parse-cron.ts';
 import type {

@@ -2,7 +2,7 @@
 
 import { CLOCK_SKEW_MS, isAhead } from '../clock-skew.ts';
 import type { DestinationName } from '../exchanges/binding.ts';
-import { compareFields } from '../log/field-table.ts';
+import { compareFields } from '../values/field-table.ts';
 import { cronDays, DAY_MS } from './cron.ts';
 
 export type Timing =

@@ -1,7 +1,8 @@
 /** Warns about a timing that means something else to other schedulers (SPEC SC4). */
-import { isRoundOnlyAsSeconds } from '../log/bare-durations.ts';
-import { formatDuration } from '../log/duration.ts';
+
 import { quote } from '../quote.ts';
+import { isRoundOnlyAsSeconds } from '../values/bare-durations.ts';
+import { formatDuration } from '../values/duration.ts';
 import { DAY_MS } from './cron.ts';
 import { dialectDifference } from './cron-dialects.ts';
 import type { TimingWarning } from './schedule.ts';

@@ -1,9 +1,9 @@
 /** Parses and serializes super stream declarations (SPEC SS1). */
 
 import { routingKeyError } from '../exchanges/binding.ts';
-import type { Fields, RejectedSetting } from '../log/field-table.ts';
 import { parseSettings } from '../log/parse-settings.ts';
 import { quote } from '../quote.ts';
+import type { Fields, RejectedSetting } from '../values/field-table.ts';
 import {
   PARTITIONS_MAX,
   type PartitionLayout,

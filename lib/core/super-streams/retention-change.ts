@@ -1,7 +1,8 @@
 /** The settings of a super stream that can change after its creation (SPEC SS11). */
-import { type Fields, pickFields, type RejectedSetting } from '../log/field-table.ts';
+
 import { parseSettings } from '../log/parse-settings.ts';
 import type { SettingName, StreamSettings } from '../log/settings.ts';
+import { type Fields, pickFields, type RejectedSetting } from '../values/field-table.ts';
 
 export const RETENTION_SETTINGS: readonly SettingName[] = [
   'max_age',

@@ -3,7 +3,6 @@
  * the partition number. Super streams and streams have separate namespaces (SPEC SS1, SS4).
  */
 import { assert } from '../assert.ts';
-import type { FormattedSetting } from '../log/field-table.ts';
 import {
   type ParsedName,
   parseName,
@@ -14,6 +13,7 @@ import {
 import { NAME_BYTES_MAX } from '../log/limits.ts';
 import { firstDifference, type StreamSettings } from '../log/settings.ts';
 import { quote } from '../quote.ts';
+import type { FormattedSetting } from '../values/field-table.ts';
 
 export type SuperStreamName = string & { readonly brand: 'SuperStreamName' };
 /** Identifies one incarnation of a name: 128 bits as 32 lower-case hex digits. */

@@ -1,13 +1,13 @@
 /** Says what is doubtful in the settings of one resource, as they were written (SPEC IN27, T38). */
 import { asFields } from '../../wire/fields.ts';
 import { GROUP_FIELDS } from '../groups/parse-group.ts';
-import { looksLikeSeconds } from '../log/bare-durations.ts';
 import { cacheSizeWarning } from '../log/deduplication-warnings.ts';
-import { formatDuration, parseDuration } from '../log/duration.ts';
-import { type Field, type FieldTable, objectType } from '../log/field-table.ts';
 import { STREAM_FIELDS } from '../log/settings.ts';
 import { PUSH_FIELDS } from '../push/parse-target.ts';
 import { QUEUE_FIELDS } from '../queues/queue-settings.ts';
+import { looksLikeSeconds } from '../values/bare-durations.ts';
+import { formatDuration, parseDuration } from '../values/duration.ts';
+import { type Field, type FieldTable, objectType } from '../values/field-table.ts';
 import type { Misreading, Warning } from './warning.ts';
 
 export const AMBIGUOUS_UNIT = 'ambiguous_unit';

@@ -1,5 +1,5 @@
 /** Finds the input that an import would ignore or misread. What is stored already passes (SPEC IN31). */
-import type { Fields } from '../log/field-table.ts';
+
 import { withinEntry } from '../log/setting-warnings.ts';
 import type { Definitions, DefinitionsDocument } from '../policies/definitions.ts';
 import { loweredLimits } from '../policies/lowered-limits.ts';
@@ -20,6 +20,7 @@ import {
 } from '../policies/shadowed-policies.ts';
 import { changedPolicies } from '../removals/policy-change.ts';
 import { partitionName } from '../super-streams/super-stream.ts';
+import type { Fields } from '../values/field-table.ts';
 import type { Deployed } from './definition-warnings.ts';
 import { misreadSettings } from './entry-warnings.ts';
 import type { Misreading } from './warning.ts';

@@ -1,8 +1,8 @@
 /** The entries of a definitions document as they were written, and what an import changes in each. */
 import { asFields } from '../../wire/fields.ts';
 import { parseFilter, parseMatch } from '../filter/parse-filter.ts';
-import type { Fields } from '../log/field-table.ts';
 import { type DefinitionsDocument, SECTIONS, type Section } from '../policies/definitions.ts';
+import type { Fields } from '../values/field-table.ts';
 import type { Warning } from './warning.ts';
 
 /** As an import reports it. */

@@ -4,10 +4,10 @@
  */
 
 import { type Principal, permits } from '../../core/access/permission.ts';
-import type { Fields } from '../../core/log/field-table.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { QueueDefinition } from '../../core/log/settings.ts';
 import { quote } from '../../core/quote.ts';
+import type { Fields } from '../../core/values/field-table.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { LogError } from '../shared/log-error.ts';

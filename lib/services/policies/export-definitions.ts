@@ -2,7 +2,6 @@
 
 import { STANDARD_EXCHANGES } from '../../core/exchanges/exchange.ts';
 import { exchangeFields } from '../../core/exchanges/parse-exchange.ts';
-import { type Fields, type FieldTable, formatFields } from '../../core/log/field-table.ts';
 import { isHiddenStream, isKeepingName, type StreamId } from '../../core/log/ids.ts';
 import { STREAM_FIELDS } from '../../core/log/settings.ts';
 import type { Policy } from '../../core/policies/policy.ts';
@@ -13,6 +12,7 @@ import {
   QUEUE_FIELDS,
 } from '../../core/queues/queue-settings.ts';
 import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
+import { type Fields, type FieldTable, formatFields } from '../../core/values/field-table.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';

@@ -1,10 +1,10 @@
 /** Exports groups, and the push targets of groups and queues (SPEC POL8, POL12). */
 
-import type { Fields } from '../../core/log/field-table.ts';
 import { chosenGroupFields, isSameGroup } from '../../core/policies/group-definition.ts';
 import { commonTarget } from '../../core/policies/target-definition.ts';
 import type { PushTarget } from '../../core/push/target.ts';
 import { partitionName } from '../../core/super-streams/super-stream.ts';
+import type { Fields } from '../../core/values/field-table.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 

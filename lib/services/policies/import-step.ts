@@ -1,7 +1,7 @@
 /** The work that an import does for one entry, and how it is reported (SPEC POL7). */
 
-import { compareFields, type Fields } from '../../core/log/field-table.ts';
 import type { Section } from '../../core/policies/definitions.ts';
+import { compareFields, type Fields } from '../../core/values/field-table.ts';
 import type { Warning } from '../../core/warnings/warning.ts';
 
 export interface DefinitionChange {

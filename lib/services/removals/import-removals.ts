@@ -1,7 +1,6 @@
 /** What the changes of an import would remove (SPEC T33). */
 
 import { ANYONE } from '../../core/access/permission.ts';
-import { type Fields, parseDeclared } from '../../core/log/field-table.ts';
 import { STREAM_FIELDS, type StreamSettings } from '../../core/log/settings.ts';
 import type { AppliedPolicy } from '../../core/policies/applied-policy.ts';
 import type { Definitions } from '../../core/policies/definitions.ts';
@@ -9,6 +8,7 @@ import { isSamePolicy, matchedSettings } from '../../core/policies/matched-setti
 import { type PlannedStream, plannedPolicies } from '../../core/policies/planned-streams.ts';
 import type { PolicyMatcher } from '../../core/policies/policy.ts';
 import { QUEUE_FIELDS, streamSettingsOf } from '../../core/queues/queue-settings.ts';
+import { type Fields, parseDeclared } from '../../core/values/field-table.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
 import type { Inventory } from '../policies/import-plan.ts';

@@ -1,6 +1,5 @@
 /** The settings that an update of a resource, or a change of the policies, would lead to. Writes nothing (SPEC T33). */
 import type { GroupName, GroupSettings } from '../../core/groups/group.ts';
-import type { Fields } from '../../core/log/field-table.ts';
 import { isHiddenStream, type StreamName } from '../../core/log/ids.ts';
 import { applyChange } from '../../core/log/settings.ts';
 import { matchedSettings } from '../../core/policies/matched-settings.ts';
@@ -11,6 +10,7 @@ import { streamSettingsOf } from '../../core/queues/queue-settings.ts';
 import { changedPolicies, mayTightenStreams } from '../../core/removals/policy-change.ts';
 import type { Change } from '../../core/removals/removal.ts';
 import { partitionsOf, type SuperStreamName } from '../../core/super-streams/super-stream.ts';
+import type { Fields } from '../../core/values/field-table.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
 import { groupNotFound } from '../groups/load-group.ts';

@@ -1,8 +1,8 @@
 /** Removes headers from a record, and omits the header object if it becomes empty. */
 
-import type { Fields } from '../../core/log/field-table.ts';
 import { headerFields } from '../../core/log/header-fields.ts';
 import { markedText } from '../../core/log/http-headers.ts';
+import type { Fields } from '../../core/values/field-table.ts';
 import type { Batch } from '../../ports/log-store.ts';
 import { dropFields, withoutFields } from '../../wire/json-text.ts';
 import type { WireRecord } from '../../wire/record.ts';

@@ -1,6 +1,5 @@
 /** Describes a stream's declared settings, effective settings and retained data. */
 import { type EarlyEviction, earlyEviction } from '../../core/log/cache-turnover.ts';
-import type { FormattedSetting } from '../../core/log/field-table.ts';
 import type { Offset, StreamId, StreamName } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import type { Restorable } from '../../core/log/restores.ts';
@@ -12,6 +11,7 @@ import {
   type StreamSettings,
 } from '../../core/log/settings.ts';
 import { type SettingSource, settingSource } from '../../core/policies/applied-policy.ts';
+import type { FormattedSetting } from '../../core/values/field-table.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Groups, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';

@@ -1,9 +1,10 @@
 /** Says what the deletion of a stream with `delete_after` waits for (SPEC T22). */
-import { formatDuration } from '../../core/log/duration.ts';
+
 import { deleteAfterMs, type ExpiryObstacle, isCurrent } from '../../core/log/expiry.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { endOfDisuse } from '../../core/uptime.ts';
+import { formatDuration } from '../../core/values/duration.ts';
 import type { Components } from '../components.ts';
 
 export interface DeletionExplanation {

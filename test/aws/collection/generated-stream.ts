@@ -1,12 +1,13 @@
 /** The history of a stream of single publishes. Items and names are generated on demand, at one byte of memory each. */
-import { encodeSegment, pieceValue } from '../../../lib/aws/segments/segment-item.ts';
-import { listValue, numberValue } from '../../../lib/aws/shared/attribute.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
-import { offsetSortKey } from '../../../lib/aws/shared/table-key.ts';
-import { encodeIndexItem } from '../../../lib/aws/streams/stream-index.ts';
+
 import type { StreamId } from '../../../lib/core/log/ids.ts';
-import { chunkObjectName, segmentObjectName } from '../../../lib/format/object-key.ts';
-import { encodeUlid, type Ulid } from '../../../lib/format/ulid.ts';
+import { encodeSegment, pieceValue } from '../../../lib/stores/aws/segments/segment-item.ts';
+import { listValue, numberValue } from '../../../lib/stores/aws/shared/attribute.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
+import { offsetSortKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { encodeIndexItem } from '../../../lib/stores/aws/streams/stream-index.ts';
+import { chunkObjectName, segmentObjectName } from '../../../lib/stores/format/object-key.ts';
+import { encodeUlid, type Ulid } from '../../../lib/stores/format/ulid.ts';
 
 export const MESSAGE_BYTES = 100;
 export const ITEM_REFS = 16;

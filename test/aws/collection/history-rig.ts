@@ -1,22 +1,23 @@
 /** A store with generated streams. Its clock advances by the modelled duration of each call, and a run ends at a deadline. */
-import type { AwsContext } from '../../../lib/aws/aws-context.ts';
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { removeUnneeded } from '../../../lib/aws/segments/remove-unneeded.ts';
-import { listOf, listValue, numberValue } from '../../../lib/aws/shared/attribute.ts';
-import type { ObjectPage, Objects } from '../../../lib/aws/shared/objects.ts';
+
+import type { StreamSettings } from '../../../lib/core/log/settings.ts';
+import type { AwsContext } from '../../../lib/stores/aws/aws-context.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { removeUnneeded } from '../../../lib/stores/aws/segments/remove-unneeded.ts';
+import { listOf, listValue, numberValue } from '../../../lib/stores/aws/shared/attribute.ts';
+import type { ObjectPage, Objects } from '../../../lib/stores/aws/shared/objects.ts';
 import type {
   Item,
   ItemKey,
   QueryPage,
   QueryRequest,
   Table,
-} from '../../../lib/aws/shared/table.ts';
-import { controlKey, tailKey } from '../../../lib/aws/shared/table-key.ts';
-import type { CachedStream } from '../../../lib/aws/streams/stream-loader.ts';
-import type { StreamSettings } from '../../../lib/core/log/settings.ts';
-import { encodeChunkObject } from '../../../lib/format/chunk-object.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+} from '../../../lib/stores/aws/shared/table.ts';
+import { controlKey, tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import type { CachedStream } from '../../../lib/stores/aws/streams/stream-loader.ts';
+import { encodeChunkObject } from '../../../lib/stores/format/chunk-object.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { batchOfSize, idOf, streamName } from '../../support/batches.ts';

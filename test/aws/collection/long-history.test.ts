@@ -1,14 +1,14 @@
 /** The tasks of a stream whose history does not fit in one run. A run lasts three modelled seconds. */
 import { expect, test } from 'vitest';
-import { unneededChunks } from '../../../lib/aws/collection/unneeded-chunks.ts';
-import { createAwsMaintenance } from '../../../lib/aws/maintenance/aws-maintenance.ts';
-import { findDue, putDue } from '../../../lib/aws/maintenance/due-work.ts';
-import { retainStream } from '../../../lib/aws/segments/retain-stream.ts';
-import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
-import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
-import { bytesOf, bytesValue, textValue } from '../../../lib/aws/shared/attribute.ts';
-import { controlKey } from '../../../lib/aws/shared/table-key.ts';
-import { parseChunkObjectName } from '../../../lib/format/object-key.ts';
+import { unneededChunks } from '../../../lib/stores/aws/collection/unneeded-chunks.ts';
+import { createAwsMaintenance } from '../../../lib/stores/aws/maintenance/aws-maintenance.ts';
+import { findDue, putDue } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { retainStream } from '../../../lib/stores/aws/segments/retain-stream.ts';
+import { sealSegments } from '../../../lib/stores/aws/segments/seal-segments.ts';
+import { decodeSegment, segmentKey } from '../../../lib/stores/aws/segments/segment-item.ts';
+import { bytesOf, bytesValue, textValue } from '../../../lib/stores/aws/shared/attribute.ts';
+import { controlKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { parseChunkObjectName } from '../../../lib/stores/format/object-key.ts';
 import { type HistoryShape, ITEM_REFS, MESSAGE_BYTES } from './generated-stream.ts';
 import { HistoryRig, HOUR_MS, removalStep, type TaskStep } from './history-rig.ts';
 

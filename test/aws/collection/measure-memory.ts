@@ -1,12 +1,12 @@
 /** Runs a job on generated streams, and prints its result and the peak memory of the process: `node measure-memory.ts JOB`. */
 import process from 'node:process';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { repairTable } from '../../../lib/aws/restore/repair-table.ts';
-import { searchBucket } from '../../../lib/aws/restore/search-bucket.ts';
-import type { TableSurvey } from '../../../lib/aws/restore/survey-table.ts';
-import { undeleteReferenced } from '../../../lib/aws/restore/undelete-referenced.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { repairTable } from '../../../lib/stores/aws/restore/repair-table.ts';
+import { searchBucket } from '../../../lib/stores/aws/restore/search-bucket.ts';
+import type { TableSurvey } from '../../../lib/stores/aws/restore/survey-table.ts';
+import { undeleteReferenced } from '../../../lib/stores/aws/restore/undelete-referenced.ts';
 // The SDK is part of every real process.
-import '../../../lib/aws/sdk/create-aws.ts';
+import '../../../lib/stores/aws/sdk/create-aws.ts';
 import type { GeneratedStream } from './generated-stream.ts';
 import { HistoryRig, HOUR_MS, removalStep } from './history-rig.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { indexPartition, offsetSortKey } from '../../../lib/aws/shared/table-key.ts';
+import { indexPartition, offsetSortKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import {

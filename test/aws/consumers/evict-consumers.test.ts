@@ -1,6 +1,6 @@
 /** Evicting stored offsets beyond the limit, with another process acting between any two steps (PROTOCOL R16). */
 import { describe, expect, test } from 'vitest';
-import type { Table, TransactionStep } from '../../../lib/aws/shared/table.ts';
+import type { Table, TransactionStep } from '../../../lib/stores/aws/shared/table.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type AwsLayers, type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOf, consumerName } from '../../support/batches.ts';

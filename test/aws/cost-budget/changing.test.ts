@@ -1,7 +1,7 @@
 /** The cost of creating, changing, trimming and deleting a stream. None of these touches S3. */
 import { describe, expect, test } from 'vitest';
-import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
-import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
+import { OPERATION_UNITS, sumUnits } from '../../../lib/cli/cost/operation-units.ts';
+import { varveBill } from '../../../lib/cli/cost/varve-bill.ts';
 import { at, idOf, streamName } from '../../support/batches.ts';
 import {
   appendTo,

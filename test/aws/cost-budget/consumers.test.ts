@@ -1,6 +1,6 @@
 /** The cost of storing, reading and removing consumer offsets. None of these touches S3. */
 import { expect, test } from 'vitest';
-import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
+import { OPERATION_UNITS } from '../../../lib/cli/cost/operation-units.ts';
 import { at, consumerName } from '../../support/batches.ts';
 import { type CountedStore, openStream, publishTimes, STREAM_ID } from './counted-store.ts';
 

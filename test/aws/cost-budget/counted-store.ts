@@ -1,15 +1,16 @@
 /** The in-memory AWS store, with the cost of each operation. */
-import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
+
+import type { Units } from '../../../lib/cli/cost/operation-units.ts';
 import type { StreamName } from '../../../lib/core/log/ids.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { StreamEntry } from '../../../lib/ports/catalog.ts';
 import type { Append } from '../../../lib/ports/log-store.ts';
 import type { Random } from '../../../lib/ports/random.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
-import type { Units } from '../../../lib/programs/cost/operation-units.ts';
+import { type AwsStore, createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createMemoryObjects, type MemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable, type MemoryTable } from '../../simulation/memory-table.ts';
 import { START_MS } from '../../support/api.ts';

@@ -1,9 +1,9 @@
 /** The cost of deduplication values and idempotency keys. */
 import { expect, test } from 'vitest';
-import { deduplicationUsage } from '../../../lib/programs/cost/deduplication-usage.ts';
-import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
-import { volumeOf } from '../../../lib/programs/cost/volume.ts';
-import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+import { deduplicationUsage } from '../../../lib/cli/cost/deduplication-usage.ts';
+import { OPERATION_UNITS } from '../../../lib/cli/cost/operation-units.ts';
+import { volumeOf } from '../../../lib/cli/cost/volume.ts';
+import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
 import { batchWith } from '../../support/batches.ts';
 import {
   appendTo,

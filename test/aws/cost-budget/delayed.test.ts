@@ -1,8 +1,8 @@
 /** The cost of delaying, releasing and cancelling messages, and of polling when none is due. */
 import { describe, expect, test } from 'vitest';
+import { acceptanceUnits } from '../../../lib/cli/cost/delayed-usage.ts';
+import { OPERATION_UNITS, type Units } from '../../../lib/cli/cost/operation-units.ts';
 import { type DelayedId, delayedId } from '../../../lib/core/delayed/delayed-id.ts';
-import { acceptanceUnits } from '../../../lib/programs/cost/delayed-usage.ts';
-import { OPERATION_UNITS, type Units } from '../../../lib/programs/cost/operation-units.ts';
 import { planDueMessages } from '../../../lib/services/delayed/release-due.ts';
 import { heldIdOf } from '../../contract/delayed/timer-steps.ts';
 import { tracked } from '../../scripts/cost/workloads.ts';

@@ -1,6 +1,6 @@
 /** The cost of exchange deduplication: two write units for a new value, and four for each destination. */
 import { expect, test } from 'vitest';
-import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
+import { OPERATION_UNITS } from '../../../lib/cli/cost/operation-units.ts';
 import { exchangeIdOf } from '../../support/exchanges/exchange-steps.ts';
 import { appendTo, type CountedStore, openStream, STREAM, STREAM_ID } from './counted-store.ts';
 

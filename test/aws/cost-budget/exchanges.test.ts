@@ -1,8 +1,8 @@
 /** The cost of binding, unbinding and routing. None of these touches S3 or the tails of streams. */
 import { expect, test } from 'vitest';
-import { recentlyChanged } from '../../../lib/aws/exchanges/bind-exchange.ts';
-import { bindingPartition } from '../../../lib/aws/shared/table-key.ts';
-import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
+import { OPERATION_UNITS } from '../../../lib/cli/cost/operation-units.ts';
+import { recentlyChanged } from '../../../lib/stores/aws/exchanges/bind-exchange.ts';
+import { bindingPartition } from '../../../lib/stores/aws/shared/table-key.ts';
 import { idOf, streamName } from '../../support/batches.ts';
 import {
   binding,

@@ -1,8 +1,8 @@
 /** The requests and capacity units of express storage. */
 
 import { expect, test } from 'vitest';
-import { MESSAGES_PER_TASK } from '../../../lib/aws/segments/draft-schedule.ts';
-import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
+import { OPERATION_UNITS, sumUnits } from '../../../lib/cli/cost/operation-units.ts';
+import { MESSAGES_PER_TASK } from '../../../lib/stores/aws/segments/draft-schedule.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
 

@@ -1,6 +1,6 @@
 /** Filtered readers cost no more than unfiltered ones, and each page's cost is bounded. */
 import { beforeEach, expect, test } from 'vitest';
-import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
+import { OPERATION_UNITS, sumUnits } from '../../../lib/cli/cost/operation-units.ts';
 import { createScan, readMatchingPage } from '../../../lib/services/read/scan-page.ts';
 import { at } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';

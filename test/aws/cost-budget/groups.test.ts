@@ -1,9 +1,9 @@
 /** The cost of receiving and settling. Neither touches S3, and only changes to a group touch its stream's tail. */
 import { describe, expect, test } from 'vitest';
-import { hotKey } from '../../../lib/aws/shared/table-key.ts';
+import { OPERATION_UNITS } from '../../../lib/cli/cost/operation-units.ts';
 import type { Claim } from '../../../lib/core/groups/group-state.ts';
 import { runsOf } from '../../../lib/core/groups/offset-runs.ts';
-import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
+import { hotKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { createGroupSteps } from '../../contract/groups/group-steps.ts';
 import { itemBytes } from '../../simulation/expressions/item-size.ts';
 import { at } from '../../support/batches.ts';

@@ -1,17 +1,17 @@
 /** The tail at its largest, one dimension at a time. Each commit is billed for the whole item. */
 import { expect, test } from 'vitest';
+import type { StreamName } from '../../../lib/core/log/ids.ts';
+import type { Append } from '../../../lib/ports/log-store.ts';
 import {
   bytesValue,
   listOf,
   listValue,
   numberOf,
   numberValue,
-} from '../../../lib/aws/shared/attribute.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
-import type { StreamName } from '../../../lib/core/log/ids.ts';
-import { encodeTailRef } from '../../../lib/format/tail-ref.ts';
-import { encodeUlid } from '../../../lib/format/ulid.ts';
-import type { Append } from '../../../lib/ports/log-store.ts';
+} from '../../../lib/stores/aws/shared/attribute.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
+import { encodeTailRef } from '../../../lib/stores/format/tail-ref.ts';
+import { encodeUlid } from '../../../lib/stores/format/ulid.ts';
 import { START_MS } from '../../support/api.ts';
 import { publisherName, streamName } from '../../support/batches.ts';
 import {

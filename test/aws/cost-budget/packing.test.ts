@@ -1,15 +1,15 @@
 /** The cost of packing segments, removing their index items and reading packed data. */
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { MESSAGES_PER_TASK } from '../../../lib/aws/segments/draft-schedule.ts';
-import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import {
   OPERATION_UNITS,
   PUBLISHES_PER_SPILL,
   sumUnits,
   type Units,
-} from '../../../lib/programs/cost/operation-units.ts';
+} from '../../../lib/cli/cost/operation-units.ts';
+import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import { readPage } from '../../../lib/services/read/read-page.ts';
+import { MESSAGES_PER_TASK } from '../../../lib/stores/aws/segments/draft-schedule.ts';
 import { at, batchOf, batchWith } from '../../support/batches.ts';
 import {
   type CountedStore,

@@ -1,7 +1,5 @@
 /** The extra cost of named publishers: 40 bytes of the tail for each, and their eviction from it. */
 import { describe, expect, test } from 'vitest';
-import { sideKey } from '../../../lib/aws/shared/table-key.ts';
-import type { Append } from '../../../lib/ports/log-store.ts';
 import {
   OPERATION_UNITS,
   PUBLISHERS_IN_TAIL_MAX,
@@ -9,7 +7,9 @@ import {
   PUBLISHES_PER_SPILL,
   publishWriteUnits,
   sumUnits,
-} from '../../../lib/programs/cost/operation-units.ts';
+} from '../../../lib/cli/cost/operation-units.ts';
+import type { Append } from '../../../lib/ports/log-store.ts';
+import { sideKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { type OperationCost, total } from '../../simulation/consumed-units.ts';
 import { publisherName } from '../../support/batches.ts';
 import {

@@ -1,17 +1,17 @@
 /** The units of push delivery, on warm instances of the API and of the runner. */
 
 import { expect, test } from 'vitest';
+import { OPERATION_UNITS, sumUnits } from '../../../lib/cli/cost/operation-units.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
-import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { setTarget } from '../../../lib/services/push/manage-target.ts';
 import { runInvocation } from '../../../lib/services/push/start-runners.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { batchOf } from '../../support/batches.ts';
 import { openStream, STREAM, STREAM_ID } from './counted-store.ts';
 

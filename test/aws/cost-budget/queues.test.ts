@@ -1,11 +1,8 @@
 /** The units of whole queue requests, each on a warm instance that has cached neither the messages nor the claims. */
 
 import { expect, test } from 'vitest';
+import { OPERATION_UNITS } from '../../../lib/cli/cost/operation-units.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
-import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
 import {
@@ -16,6 +13,9 @@ import {
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { batchOf } from '../../support/batches.ts';
 import { openCountedStore } from './counted-store.ts';
 

@@ -1,17 +1,13 @@
 /** The cost of reading pages (services/read-page), in table reads and GETs. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
-import {
-  OPERATION_UNITS,
-  sumUnits,
-  type Units,
-} from '../../../lib/programs/cost/operation-units.ts';
+import { OPERATION_UNITS, sumUnits, type Units } from '../../../lib/cli/cost/operation-units.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { readMessages } from '../../../lib/services/read/read-messages.ts';
 import { type PageRequest, readPage } from '../../../lib/services/read/read-page.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
 import {
   type CountedStore,

@@ -4,7 +4,7 @@ import {
   OPERATION_UNITS,
   PUBLISHES_PER_SPILL,
   sumUnits,
-} from '../../../lib/programs/cost/operation-units.ts';
+} from '../../../lib/cli/cost/operation-units.ts';
 import { at, batchOf } from '../../support/batches.ts';
 import { openStream, publishEach, STREAM_ID } from './counted-store.ts';
 

@@ -1,6 +1,6 @@
 /** The cost of super streams. Streams that are not partitions pay nothing for them. */
 import { expect, test } from 'vitest';
-import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
+import { OPERATION_UNITS, sumUnits } from '../../../lib/cli/cost/operation-units.ts';
 import { superStreamOf } from '../../contract/super-streams/super-stream-contract.ts';
 import { idOf, streamName } from '../../support/batches.ts';
 import {

@@ -1,8 +1,8 @@
 /** The audit of a shard's bookkeeping. */
 import { expect, test, vi } from 'vitest';
-import { auditDelayed } from '../../../lib/aws/maintenance/audit-delayed.ts';
-import { repairReleases } from '../../../lib/aws/restore/repair-publishes.ts';
-import { cutoffKey, wakeFlagKey } from '../../../lib/aws/shared/table-key.ts';
+import { auditDelayed } from '../../../lib/stores/aws/maintenance/audit-delayed.ts';
+import { repairReleases } from '../../../lib/stores/aws/restore/repair-publishes.ts';
+import { cutoffKey, wakeFlagKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { interceptTable } from '../../simulation/scenarios/intercept.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { openShard } from './shard-steps.ts';

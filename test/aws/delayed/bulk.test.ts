@@ -1,13 +1,13 @@
 /** Large requests of delayed messages, released by instances that race and crash. */
 
 import { expect, test } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { repairTable } from '../../../lib/aws/restore/repair-table.ts';
 import { dueMsOf } from '../../../lib/core/delayed/delayed-id.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { releaseDue } from '../../../lib/services/delayed/release-due.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { repairTable } from '../../../lib/stores/aws/restore/repair-table.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';

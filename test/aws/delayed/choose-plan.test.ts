@@ -1,7 +1,7 @@
 /** The messages that successive plans of a shard take (PROTOCOL R12, R12e). */
 import { expect, test } from 'vitest';
-import { requestOrphanScan } from '../../../lib/aws/delayed/request-orphan-scan.ts';
-import { newShard } from '../../../lib/aws/delayed/shard-item.ts';
+import { requestOrphanScan } from '../../../lib/stores/aws/delayed/request-orphan-scan.ts';
+import { newShard } from '../../../lib/stores/aws/delayed/shard-item.ts';
 import { bodiesIn } from '../../contract/delayed/timer-steps.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { openShard, TARGETS } from './shard-steps.ts';

@@ -1,9 +1,9 @@
 /** Delayed messages on S3 and DynamoDB: lost responses, large bodies and the releasing publisher (PROTOCOL R12). */
 import { describe, expect, test } from 'vitest';
-import { releasePublisher } from '../../../lib/aws/publish/publisher-entry.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import { TIMER_SHARDS } from '../../../lib/aws/shared/table-key.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { releasePublisher } from '../../../lib/stores/aws/publish/publisher-entry.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import { TIMER_SHARDS } from '../../../lib/stores/aws/shared/table-key.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import {
   bodiesIn,

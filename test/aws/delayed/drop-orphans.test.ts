@@ -1,9 +1,9 @@
 /** The scan for delayed messages of deleted targets (PROTOCOL R12c). */
 import { expect, test, vi } from 'vitest';
-import { doneUpdate } from '../../../lib/aws/delayed/shard-item.ts';
-import { registryKey } from '../../../lib/aws/shared/table-key.ts';
 import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { doneUpdate } from '../../../lib/stores/aws/delayed/shard-item.ts';
+import { registryKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';

@@ -1,8 +1,8 @@
 /** The limits that keep a release within its memory and DynamoDB's transactions (PROTOCOL R12). */
 import { LRUCache } from 'lru-cache';
 import { expect, test, vi } from 'vitest';
-import { BulkIndex } from '../../../lib/aws/delayed/bulk-index.ts';
-import { withinLimits } from '../../../lib/aws/delayed/list-due.ts';
+import { BulkIndex } from '../../../lib/stores/aws/delayed/bulk-index.ts';
+import { withinLimits } from '../../../lib/stores/aws/delayed/list-due.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { openShard } from './shard-steps.ts';
 

@@ -1,5 +1,5 @@
 /** Streams `a` and `b` of one shard, on a table in memory. */
-import { decodeShard } from '../../../lib/aws/delayed/shard-item.ts';
+import { decodeShard } from '../../../lib/stores/aws/delayed/shard-item.ts';
 import { append, publish } from '../../contract/contract-steps.ts';
 import { holding, releaseAt } from '../../contract/delayed/timer-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';

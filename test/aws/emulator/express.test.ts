@@ -1,9 +1,9 @@
 /** Express storage through the AWS SDK. */
 import { expect, test } from 'vitest';
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { decodeChunkObject } from '../../../lib/format/chunk-object.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { decodeChunkObject } from '../../../lib/stores/format/chunk-object.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createAwsStore as createResources } from '../../support/aws/aws-store.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';

@@ -9,7 +9,7 @@ import {
   UpdateItemCommand,
 } from '@aws-sdk/client-dynamodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Item } from '../../../lib/aws/shared/table.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
 import { CONDITION_CASES } from '../../simulation/expressions/condition-cases.ts';
 import { DELIVERY_CASES } from '../../simulation/expressions/delivery-cases.ts';
 import {

@@ -1,7 +1,7 @@
 /** Injects faults before and after requests take effect, and checks that the reported side effects are accurate. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Aws } from '../../../lib/aws/sdk/create-aws.ts';
-import type { ResendPolicy } from '../../../lib/aws/shared/table.ts';
+import type { Aws } from '../../../lib/stores/aws/sdk/create-aws.ts';
+import type { ResendPolicy } from '../../../lib/stores/aws/shared/table.ts';
 import {
   type AwsFaults,
   createAwsFaults,

@@ -3,10 +3,10 @@
  * the emulator's timing says nothing about S3.
  */
 import { expect, test } from 'vitest';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import type { Offset } from '../../../lib/core/log/ids.ts';
 import type { Batch } from '../../../lib/ports/log-store.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
 import { encodeRecords, recordBytes } from '../../../lib/wire/record.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';

@@ -3,11 +3,11 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { type AwsStore, createAwsStore as openStoreOn } from '../../../lib/aws/aws-store.ts';
 import { delayedId } from '../../../lib/core/delayed/delayed-id.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { type AwsStore, createAwsStore as openStoreOn } from '../../../lib/stores/aws/aws-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { bodiesOf } from '../../contract/contract-steps.ts';
 import {
   createAwsStore,

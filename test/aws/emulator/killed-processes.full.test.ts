@@ -6,13 +6,13 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
 import { connect } from '../../../lib/client/connect.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { AuditFinding } from '../../../lib/ports/audit.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import {
   type AwsStore,
   createAwsStore,

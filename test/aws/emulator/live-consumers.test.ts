@@ -1,8 +1,8 @@
 /** Real events go singly and concurrently through the built functions. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { DERIVING_MS_MAX } from '../../../lib/aws/publish/derive-bundle.ts';
-import { objectNames } from '../../../lib/aws/shared/objects.ts';
-import { chunkPrefix } from '../../../lib/format/object-key.ts';
+import { DERIVING_MS_MAX } from '../../../lib/stores/aws/publish/derive-bundle.ts';
+import { objectNames } from '../../../lib/stores/aws/shared/objects.ts';
+import { chunkPrefix } from '../../../lib/stores/format/object-key.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';
 import { take } from '../../support/client/client-api.ts';
 import { IS_SHORT } from '../../support/full-run.ts';

@@ -3,12 +3,12 @@
  * failures without side effects store nothing.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createAwsStore as createStore } from '../../../lib/aws/aws-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { LogStore } from '../../../lib/ports/log-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsStore as createStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { append, bodiesOf, readAll, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import {
   createAwsFaults,

@@ -1,6 +1,6 @@
 /** The object gateway against S3. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
 
 let store: AwsStore;

@@ -1,13 +1,17 @@
 /** The last release, taken from the Git history, shares a table with this build. */
 
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
 import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
 import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
-import { isUnavailable, LAST_RELEASE, unpackRelease } from '../../upgrade/released-build.ts';
+import {
+  isUnavailable,
+  LAST_RELEASE,
+  serverEntryIn,
+  unpackRelease,
+} from '../../upgrade/released-build.ts';
 
 /** More than a group's root holds, so that claims go to lanes. */
 const MEMBERS = 70;
@@ -28,7 +32,7 @@ function testBeside() {
     const { bucket, table } = store;
     return startServerProcess({
       data: '',
-      entry: join(root, 'lib/server.ts'),
+      entry: serverEntryIn(root),
       flags:
         `--store aws --bucket ${bucket} --table ${table} --linger 0ms --maintain-every 4s`.split(
           ' ',

@@ -4,10 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { DynamoDB } from '@aws-sdk/client-dynamodb';
 import { Lambda } from '@aws-sdk/client-lambda';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { LAYOUT_KEY, RECHECK_MS, UPGRADE_WAIT_MS } from '../../../lib/aws/shared/table-layout.ts';
 import { signedFetch } from '../../../lib/client/aws.ts';
 import { type Client, connect } from '../../../lib/client/connect.ts';
-import { VERSION } from '../../../lib/version.ts';
+import { VERSION } from '../../../lib/core/version.ts';
+import {
+  LAYOUT_KEY,
+  RECHECK_MS,
+  UPGRADE_WAIT_MS,
+} from '../../../lib/stores/aws/shared/table-layout.ts';
 import {
   findStack,
   ownerEnvironment,

@@ -1,11 +1,11 @@
 /** Opens an independent store instance on the emulator. A logged error fails the test. */
 
-import type { PackingLimits } from '../../../lib/aws/aws-context.ts';
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import type { PackingLimits } from '../../../lib/stores/aws/aws-context.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { START_MS } from '../../support/api.ts';
 import { createManualClock, type ManualClock } from '../../support/manual-clock.ts';
 

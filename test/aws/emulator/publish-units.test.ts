@@ -1,14 +1,17 @@
 /** Checks the capacity units of publishes against the emulator, which computes them independently. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createAwsStore as openStore, type AwsStore as Store } from '../../../lib/aws/aws-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import type { Append } from '../../../lib/ports/log-store.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import {
   OPERATION_UNITS,
   PUBLISHES_PER_SPILL,
   publishWriteUnits,
-} from '../../../lib/programs/cost/operation-units.ts';
+} from '../../../lib/cli/cost/operation-units.ts';
+import type { Append } from '../../../lib/ports/log-store.ts';
+import {
+  createAwsStore as openStore,
+  type AwsStore as Store,
+} from '../../../lib/stores/aws/aws-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { START_MS } from '../../support/api.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
 import { idOf, publisherName } from '../../support/batches.ts';

@@ -1,6 +1,6 @@
 /** Concurrent conditional writes to one item. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Item, Table, WriteResult } from '../../../lib/aws/shared/table.ts';
+import type { Item, Table, WriteResult } from '../../../lib/stores/aws/shared/table.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
 
 const RACERS = 64;

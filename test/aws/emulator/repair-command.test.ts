@@ -1,8 +1,8 @@
 /** `varve audit --repair` on a table that lacks an item, and a bucket that has since deleted an object. */
 import { PutBucketVersioningCommand, S3Client } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
-import { registryKey } from '../../../lib/aws/shared/table-key.ts';
-import { emptyBucket } from '../../../lib/cli/stage/empty-bucket.ts';
+import { emptyBucket } from '../../../lib/deploy/stage/empty-bucket.ts';
+import { registryKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { createApi } from '../../support/api.ts';
 import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
 import { ok } from '../../support/queues/queue-steps.ts';

@@ -2,9 +2,12 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { loadKeyIndexes, UNINDEXED_PIECES_MAX } from '../../../lib/aws/segments/key-index-list.ts';
-import { draftListKey, keyIndexListKey } from '../../../lib/aws/shared/table-key.ts';
-import { keyIndexPrefix, segmentPrefix } from '../../../lib/format/object-key.ts';
+import {
+  loadKeyIndexes,
+  UNINDEXED_PIECES_MAX,
+} from '../../../lib/stores/aws/segments/key-index-list.ts';
+import { draftListKey, keyIndexListKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { keyIndexPrefix, segmentPrefix } from '../../../lib/stores/format/object-key.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { countGets, deploy, loadEvents } from './built-stage.ts';

@@ -1,6 +1,6 @@
 /** Single and batched item operations against DynamoDB. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Item, ItemKey, Table } from '../../../lib/aws/shared/table.ts';
+import type { Item, ItemKey, Table } from '../../../lib/stores/aws/shared/table.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
 
 let store: AwsStore;

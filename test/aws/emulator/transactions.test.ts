@@ -1,6 +1,6 @@
 /** DynamoDB transactions: atomicity, failed conditions and idempotency tokens. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { ItemKey, Table, TransactionStep } from '../../../lib/aws/shared/table.ts';
+import type { ItemKey, Table, TransactionStep } from '../../../lib/stores/aws/shared/table.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
 
 let store: AwsStore;

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { LAYOUT_KEY, UPGRADE_WAIT_MS } from '../../../lib/aws/shared/table-layout.ts';
+import { LAYOUT_KEY, UPGRADE_WAIT_MS } from '../../../lib/stores/aws/shared/table-layout.ts';
 import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
 import { runScript } from '../../support/run-script.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

@@ -3,11 +3,11 @@
  * one that exists at no point of it is not (PROTOCOL R13).
  */
 import { describe, expect, test } from 'vitest';
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { ExchangeEntry, Exchanges } from '../../../lib/ports/exchanges.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { idOf, streamName } from '../../support/batches.ts';

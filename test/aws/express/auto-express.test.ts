@@ -1,13 +1,13 @@
 /** When a standard queue or stream uses the table. Unless a test says otherwise, a new instance serves each publish. */
 import { randomBytes } from 'node:crypto';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { deployedFunction } from '../../bench/simulated-aws/deployment.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';

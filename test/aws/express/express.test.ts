@@ -1,11 +1,11 @@
 /** Express storage on a table and a bucket in memory. The simulation covers races and crashes. */
 import { randomBytes } from 'node:crypto';
 import { beforeEach, expect, test } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
 import { streamSettingsOf } from '../../../lib/core/queues/queue-settings.ts';
-import { decodeChunkObject } from '../../../lib/format/chunk-object.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { decodeChunkObject } from '../../../lib/stores/format/chunk-object.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
 

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { newQueue } from '../../support/queues/queue-steps.ts';
 import { Account } from '../restore/account.ts';
 
-vi.mock('../../../lib/aws/sdk/create-aws.ts');
+vi.mock('../../../lib/stores/aws/sdk/create-aws.ts');
 
 test.for([
   ['a function on an on-demand table', true, { isFunction: true }],

@@ -1,9 +1,13 @@
 /** Group changes with lost responses or concurrent writers (PROTOCOL R15, R14). */
 import { describe, expect, test } from 'vitest';
-import type { Table, TransactionStep, UpdateRequest } from '../../../lib/aws/shared/table.ts';
-import { leasePartition } from '../../../lib/aws/shared/table-key.ts';
 import type { GroupChange } from '../../../lib/core/groups/group-change.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import type {
+  Table,
+  TransactionStep,
+  UpdateRequest,
+} from '../../../lib/stores/aws/shared/table.ts';
+import { leasePartition } from '../../../lib/stores/aws/shared/table-key.ts';
 import { createStream, STREAM } from '../../contract/contract-steps.ts';
 import { createGroupSteps } from '../../contract/groups/group-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';

@@ -1,7 +1,7 @@
 /** The checks that run at once share an instance's CPU, and a deadline cannot interrupt them. */
 import { expect, test } from 'vitest';
-import { putLease } from '../../../lib/aws/groups/due-lease.ts';
 import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
+import { putLease } from '../../../lib/stores/aws/groups/due-lease.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { createQueue } from '../../bench/simulated-aws/instance-cpu.ts';
 import { idOf } from '../../support/batches.ts';

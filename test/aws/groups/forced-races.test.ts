@@ -1,8 +1,8 @@
 /** Races that a random schedule rarely produces. An instance stalls at one request, while another acts. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { rowSortKey } from '../../../lib/aws/shared/table-key.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { forwardDead } from '../../../lib/services/dead-letters/forward-dead.ts';
+import { rowSortKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi } from '../../support/api.ts';

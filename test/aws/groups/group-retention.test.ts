@@ -1,6 +1,6 @@
 /** Groups blocking retention, with another process acting between any two of its steps (PROTOCOL R15, T8). */
 import { describe, expect, test } from 'vitest';
-import type { Table } from '../../../lib/aws/shared/table.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 import { append, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { createGroupSteps } from '../../contract/groups/group-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';

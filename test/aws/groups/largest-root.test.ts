@@ -1,8 +1,6 @@
 /** The root of a group under a rate per key, with every ceiling reached at once and offsets that encode badly. */
 
 import { expect, test } from 'vitest';
-import { encodeNewHot, NOTE_PREFIX } from '../../../lib/aws/groups/hot-item.ts';
-import { bytesValue } from '../../../lib/aws/shared/attribute.ts';
 import { ACTIVE_KEYS_MAX } from '../../../lib/core/fairness/key-rate.ts';
 import { frontRunsOf } from '../../../lib/core/fairness/line-rows.ts';
 import { RETRY_PAGE, setAsideKeysMax } from '../../../lib/core/fairness/plan-key-retries.ts';
@@ -20,7 +18,13 @@ import {
   newGroupState,
   SETTLED_MAX,
 } from '../../../lib/core/groups/group-state.ts';
-import { encodeKeyTimes, encodeRetryKeys, encodeTurns } from '../../../lib/format/stored-turns.ts';
+import { encodeNewHot, NOTE_PREFIX } from '../../../lib/stores/aws/groups/hot-item.ts';
+import { bytesValue } from '../../../lib/stores/aws/shared/attribute.ts';
+import {
+  encodeKeyTimes,
+  encodeRetryKeys,
+  encodeTurns,
+} from '../../../lib/stores/format/stored-turns.ts';
 import { itemBytes } from '../../simulation/expressions/item-size.ts';
 import { ITEM_BYTES_MAX } from '../../simulation/expressions/plan-write.ts';
 import { START_MS } from '../../support/api.ts';

@@ -1,10 +1,10 @@
 /** Retention's scan of dead rows, while another process changes them (PROTOCOL T8). */
 
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { decodeRowItem } from '../../../lib/aws/groups/row-item.ts';
 import { rowOffset, UNROUTABLE } from '../../../lib/core/groups/delivery-row.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { forwardDead } from '../../../lib/services/dead-letters/forward-dead.ts';
+import { decodeRowItem } from '../../../lib/stores/aws/groups/row-item.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi } from '../../support/api.ts';

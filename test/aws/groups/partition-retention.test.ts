@@ -1,6 +1,6 @@
 /** The partitions of a super stream share their reads of a group in a run of maintenance (PROTOCOL T8). */
 import { expect, onTestFinished, test } from 'vitest';
-import { groupKey, hotKey } from '../../../lib/aws/shared/table-key.ts';
+import { groupKey, hotKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi } from '../../support/api.ts';
 import {

@@ -1,7 +1,7 @@
 /** Settling a write without a response, the life of markers, and what they cost (PROTOCOL R33). */
 import { describe, expect, test } from 'vitest';
+import { OPERATION_UNITS } from '../../../lib/cli/cost/operation-units.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createFleet } from './fleet.ts';
 

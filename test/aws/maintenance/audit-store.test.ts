@@ -1,11 +1,11 @@
 /** An audit of a bucket and a table reports each kind of damage, and changes nothing. */
 import { describe, expect, test } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { AuditFinding } from '../../../lib/ports/audit.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize, idOf, streamName } from '../../support/batches.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { UPTIME_KEY } from '../../../lib/aws/maintenance/uptime-item.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { UPTIME_KEY } from '../../../lib/stores/aws/maintenance/uptime-item.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize, publisherName } from '../../support/batches.ts';

@@ -1,6 +1,6 @@
 /** The work of one maintenance run is bounded, whatever the size of a stream. */
 import { expect, test } from 'vitest';
-import type { Table } from '../../../lib/aws/shared/table.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize } from '../../support/batches.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { findDue, putDue, scheduleRemoval } from '../../../lib/aws/maintenance/due-work.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { findDue, putDue, scheduleRemoval } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { settle } from '../../support/manual-clock.ts';
 import { range } from '../../support/read/read-steps.ts';

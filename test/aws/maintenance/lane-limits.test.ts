@@ -1,11 +1,11 @@
 /** How much a run of maintenance does at once. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { putDue } from '../../../lib/aws/maintenance/due-work.ts';
-import { createPageTurns, withPageTurns } from '../../../lib/aws/maintenance/page-turns.ts';
-import { PAGE_ITEMS } from '../../../lib/aws/segments/step-budget.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { putDue } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { createPageTurns, withPageTurns } from '../../../lib/stores/aws/maintenance/page-turns.ts';
+import { PAGE_ITEMS } from '../../../lib/stores/aws/segments/step-budget.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { batchOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';

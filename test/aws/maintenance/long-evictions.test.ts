@@ -1,6 +1,6 @@
 /** Eviction from streams whose stored offsets take long to read. */
 import { expect, test } from 'vitest';
-import { numberValue } from '../../../lib/aws/shared/attribute.ts';
+import { numberValue } from '../../../lib/stores/aws/shared/attribute.ts';
 import { idOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { createSlowRuns, HOUR_MS, MINUTE_MS } from './slow-runs.ts';

@@ -1,9 +1,9 @@
 /** `delete_after` on a stage whose streams, bindings or delayed messages no run can read. */
 import { expect, test } from 'vitest';
-import { encodeBinding } from '../../../lib/aws/exchanges/exchange-item.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { encodeBinding } from '../../../lib/stores/aws/exchanges/exchange-item.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { createSlowRuns, HOUR_MS, MINUTE_MS, type SlowRuns } from './slow-runs.ts';

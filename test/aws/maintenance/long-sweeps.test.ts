@@ -1,7 +1,7 @@
 /** Sweeps and listings that do not fit in one run. Each run has a new instance. */
 import { expect, test } from 'vitest';
-import { numberValue } from '../../../lib/aws/shared/attribute.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { numberValue } from '../../../lib/stores/aws/shared/attribute.ts';
 import { idOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { createSlowRuns, HOUR_MS, MINUTE_MS, RUN_MS, type SlowRuns } from './slow-runs.ts';

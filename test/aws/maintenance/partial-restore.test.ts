@@ -1,8 +1,9 @@
 /** A restored table can lack part of a transaction for good. Maintenance must lose nothing, and a repair completes it. */
 import { expect, test } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { segmentKey } from '../../../lib/aws/segments/segment-item.ts';
+import { parseTarget } from '../../../lib/core/push/parse-target.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { segmentKey } from '../../../lib/stores/aws/segments/segment-item.ts';
 import {
   controlKey,
   indexPartition,
@@ -10,10 +11,9 @@ import {
   settingsKey,
   tailKey,
   wakeKey,
-} from '../../../lib/aws/shared/table-key.ts';
-import { parseTarget } from '../../../lib/core/push/parse-target.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+} from '../../../lib/stores/aws/shared/table-key.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { holding } from '../../contract/delayed/timer-steps.ts';
 import { createGroupSteps } from '../../contract/groups/group-steps.ts';

@@ -1,11 +1,11 @@
 /** How a run deals its tasks, and what an assistant does with its share. */
 import { expect, test } from 'vitest';
-import { findDue, putDue } from '../../../lib/aws/maintenance/due-work.ts';
-import { idOf } from '../../../lib/aws/maintenance/list-tasks.ts';
-import { encodeTombstone } from '../../../lib/aws/maintenance/sweep-streams.ts';
-import { UPTIME_KEY } from '../../../lib/aws/maintenance/uptime-item.ts';
-import { tombstoneKey } from '../../../lib/aws/shared/table-key.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { findDue, putDue } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { idOf } from '../../../lib/stores/aws/maintenance/list-tasks.ts';
+import { encodeTombstone } from '../../../lib/stores/aws/maintenance/sweep-streams.ts';
+import { UPTIME_KEY } from '../../../lib/stores/aws/maintenance/uptime-item.ts';
+import { tombstoneKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { settle } from '../../support/manual-clock.ts';

@@ -1,7 +1,8 @@
 /** Makes a small store behave like a huge one: its chosen partitions have short or slow pages, and runs have a deadline. */
-import type { AwsStore } from '../../../lib/aws/aws-store.ts';
-import type { Item, Table } from '../../../lib/aws/shared/table.ts';
+
 import type { WorkReport } from '../../../lib/ports/maintenance.ts';
+import type { AwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import type { Item, Table } from '../../../lib/stores/aws/shared/table.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 
 export const RUN_MS = 59_000;

@@ -1,8 +1,8 @@
 /** A lease only avoids duplicate work. Correctness never depends on it. */
 import { expect, test } from 'vitest';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 import { STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at } from '../../support/batches.ts';

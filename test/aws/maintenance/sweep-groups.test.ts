@@ -1,11 +1,11 @@
 /** Cleaning up after deleted groups and unfinished seeks (PROTOCOL R10, R15). */
 
 import { describe, expect, test } from 'vitest';
-import { rowItemKey } from '../../../lib/aws/groups/row-item.ts';
-import { UPTIME_KEY } from '../../../lib/aws/maintenance/uptime-item.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
 import { rowChanges } from '../../../lib/core/groups/group-change.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { rowItemKey } from '../../../lib/stores/aws/groups/row-item.ts';
+import { UPTIME_KEY } from '../../../lib/stores/aws/maintenance/uptime-item.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 import { createStream, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { createGroupSteps } from '../../contract/groups/group-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';

@@ -1,9 +1,9 @@
 /** A worker deletes a task under the id that it read, so no id may be written twice (PROTOCOL R14). */
 import { describe, expect, test } from 'vitest';
-import { deleteLease, findDueLeases, putLease } from '../../../lib/aws/groups/due-lease.ts';
-import { deleteDue, findDue, putDue } from '../../../lib/aws/maintenance/due-work.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { deleteLease, findDueLeases, putLease } from '../../../lib/stores/aws/groups/due-lease.ts';
+import { deleteDue, findDue, putDue } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { idOf } from '../../support/batches.ts';
 

@@ -1,6 +1,6 @@
 /** Maintenance leaves S3's write capacity to publishes once S3 throttles a deletion. */
 import { expect, test } from 'vitest';
-import { ThrottledDeletion } from '../../../lib/aws/shared/objects.ts';
+import { ThrottledDeletion } from '../../../lib/stores/aws/shared/objects.ts';
 import { STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { watchRequests } from '../../support/aws/watch-requests.ts';

@@ -3,14 +3,14 @@
  * R14).
  */
 import { describe, expect, test } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { collectObjects } from '../../../lib/aws/segments/collect-objects.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import { horizonAt } from '../../../lib/aws/streams/horizon.ts';
-import { chunkObjectName } from '../../../lib/format/object-key.ts';
-import { encodeUlid } from '../../../lib/format/ulid.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { collectObjects } from '../../../lib/stores/aws/segments/collect-objects.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import { horizonAt } from '../../../lib/stores/aws/streams/horizon.ts';
+import { chunkObjectName } from '../../../lib/stores/format/object-key.ts';
+import { encodeUlid } from '../../../lib/stores/format/ulid.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { append, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize } from '../../support/batches.ts';

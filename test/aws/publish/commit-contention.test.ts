@@ -1,8 +1,8 @@
 /** Many instances commit to one deduplicated stream, in virtual time. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { append, createStream, publish, STREAM } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { batchWith } from '../../support/batches.ts';

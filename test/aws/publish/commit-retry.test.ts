@@ -1,6 +1,6 @@
 /** What a commit remembers after a conflict. */
 import { expect, test } from 'vitest';
-import { tailKey, wakeKey } from '../../../lib/aws/shared/table-key.ts';
+import { tailKey, wakeKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { idOf } from '../../support/batches.ts';

@@ -1,11 +1,11 @@
 /** Publishers that are evicted from the tail to the side item, and their return (PROTOCOL R9, SPEC D9). */
 import { describe, expect, test } from 'vitest';
-import { expressionInput } from '../../../lib/aws/sdk/dynamo-request.ts';
-import { mapOf } from '../../../lib/aws/shared/attribute.ts';
-import type { Item, Table } from '../../../lib/aws/shared/table.ts';
-import { publisherHash } from '../../../lib/aws/shared/table-key.ts';
 import { PUBLISHERS_PER_STREAM_MAX } from '../../../lib/core/log/limits.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { expressionInput } from '../../../lib/stores/aws/sdk/dynamo-request.ts';
+import { mapOf } from '../../../lib/stores/aws/shared/attribute.ts';
+import type { Item, Table } from '../../../lib/stores/aws/shared/table.ts';
+import { publisherHash } from '../../../lib/stores/aws/shared/table-key.ts';
 import { append, createStream, publish, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { publisherName } from '../../support/batches.ts';

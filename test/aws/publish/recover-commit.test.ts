@@ -1,7 +1,7 @@
 /** Commits whose response is lost: determining the outcome, and recovering (PROTOCOL R1). */
 import { describe, expect, test } from 'vitest';
-import type { Table, UpdateRequest } from '../../../lib/aws/shared/table.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import type { Table, UpdateRequest } from '../../../lib/stores/aws/shared/table.ts';
 import {
   append,
   bodiesOf,

@@ -1,10 +1,6 @@
 /** The path of a message to a sleeping runner, on instances whose every request takes the same time. */
 import { expect, test, vi } from 'vitest';
-import { groupKey, hotKey, wakeKey } from '../../../lib/aws/shared/table-key.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { queueReference } from '../../../lib/services/groups/load-group.ts';
@@ -15,6 +11,10 @@ import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { groupKey, hotKey, wakeKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 

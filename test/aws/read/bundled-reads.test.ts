@@ -1,7 +1,7 @@
 /** Readers and the packer count a flushed bundle as one object, and read unflushed items in batches. */
 import { expect, test } from 'vitest';
-import { ChunkReader } from '../../../lib/aws/read/chunk-reader.ts';
-import { refsBefore } from '../../../lib/aws/streams/stream-index.ts';
+import { ChunkReader } from '../../../lib/stores/aws/read/chunk-reader.ts';
+import { refsBefore } from '../../../lib/stores/aws/streams/stream-index.ts';
 import { STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { watchRequests } from '../../support/aws/watch-requests.ts';

@@ -1,10 +1,10 @@
 /** Derived bundles (PROTOCOL R46). segments/drafts.test.ts compares random histories with what was published. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { DERIVING_MS_MAX } from '../../../lib/aws/publish/derive-bundle.ts';
-import { BACKGROUND_OBJECTS, WINDOW_OBJECTS } from '../../../lib/aws/read/read-window.ts';
-import { encodeChunkObject } from '../../../lib/format/chunk-object.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { DERIVING_MS_MAX } from '../../../lib/stores/aws/publish/derive-bundle.ts';
+import { BACKGROUND_OBJECTS, WINDOW_OBJECTS } from '../../../lib/stores/aws/read/read-window.ts';
+import { encodeChunkObject } from '../../../lib/stores/format/chunk-object.ts';
 import { append, publish, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { watchRequests } from '../../support/aws/watch-requests.ts';

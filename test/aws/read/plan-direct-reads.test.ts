@@ -1,10 +1,10 @@
 /** The size limits of a read plan (SPEC LR7). */
 import { expect, test } from 'vitest';
-import { decodeSegmentBlock } from '../../../lib/format/segments/segment-block.ts';
+import { decodeSegmentBlock } from '../../../lib/stores/format/segments/segment-block.ts';
 import {
   decodeSegmentFooter,
   decodeSegmentIndex,
-} from '../../../lib/format/segments/segment-index.ts';
+} from '../../../lib/stores/format/segments/segment-index.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at } from '../../support/batches.ts';

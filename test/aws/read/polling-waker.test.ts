@@ -3,8 +3,8 @@ import {
   createPollingWaker,
   POLL_MS_MAX,
   POLL_MS_MIN,
-} from '../../../lib/aws/read/polling-waker.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
+} from '../../../lib/stores/aws/read/polling-waker.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
 import { idOf } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 

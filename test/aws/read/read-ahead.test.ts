@@ -1,12 +1,12 @@
 /** Reads of packed history overlap their requests, within bounds, and only when the page will probably need them. */
 import { beforeAll, expect, test } from 'vitest';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { createScan, readMatchingPage } from '../../../lib/services/read/scan-page.ts';
 import {
   BLOCK_BYTES_AHEAD,
   PIECES_AHEAD_MAX,
   PIECES_AHEAD_MIN,
-} from '../../../lib/aws/read/read-ahead.ts';
-import { unavailableError } from '../../../lib/ports/store-error.ts';
-import { createScan, readMatchingPage } from '../../../lib/services/read/scan-page.ts';
+} from '../../../lib/stores/aws/read/read-ahead.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { watchRequests } from '../../support/aws/watch-requests.ts';

@@ -1,9 +1,9 @@
 /** The requests made by chunk readers, and how a missing object is reported (PROTOCOL R8). */
 import { describe, expect, test } from 'vitest';
-import { saveSkipped } from '../../../lib/aws/read/skipped-ranges.ts';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { Batch } from '../../../lib/ports/log-store.ts';
 import { LostMessages, StoreError } from '../../../lib/ports/store-error.ts';
+import { saveSkipped } from '../../../lib/stores/aws/read/skipped-ranges.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';
 import {
   append,

@@ -9,8 +9,8 @@ import {
   SHARE_OBJECTS,
   WINDOW_BYTES,
   WINDOW_OBJECTS,
-} from '../../../lib/aws/read/read-window.ts';
-import { SOCKETS_MAX } from '../../../lib/aws/sdk/connection-pool.ts';
+} from '../../../lib/stores/aws/read/read-window.ts';
+import { SOCKETS_MAX } from '../../../lib/stores/aws/sdk/connection-pool.ts';
 
 /** A read whose requests end when the test says so. */
 function begin(window: ReadWindow, sizes: readonly number[], options = {}) {

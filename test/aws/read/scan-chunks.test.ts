@@ -1,7 +1,7 @@
 /** A filtered read of packed history fetches the blocks that may match, and little else (SPEC F7). */
 import { describe, expect, test } from 'vitest';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at } from '../../support/batches.ts';

@@ -1,8 +1,8 @@
 /** Requests that overlap a torn transaction, an audit or a repair. */
 
 import { expect, test } from 'vitest';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
-import { UPGRADE_WAIT_MS, upgradeLayout } from '../../../lib/aws/shared/table-layout.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { UPGRADE_WAIT_MS, upgradeLayout } from '../../../lib/stores/aws/shared/table-layout.ts';
 import { layoutItem } from './account.ts';
 import { drain, recordTransactions, restore } from './restored-table.ts';
 import { STORIES } from './stories.ts';

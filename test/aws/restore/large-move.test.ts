@@ -1,7 +1,7 @@
 /** The check of a move on large stores, whose items and objects are generated. */
 import { expect, test } from 'vitest';
-import { searchBucket } from '../../../lib/aws/restore/search-bucket.ts';
-import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
+import { STAGE } from '../../../lib/cli/cost/varve-bill.ts';
+import { searchBucket } from '../../../lib/stores/aws/restore/search-bucket.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { HistoryRig } from '../collection/history-rig.ts';
 import { createStore, STORES } from './modelled-move.ts';

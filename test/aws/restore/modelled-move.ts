@@ -3,14 +3,14 @@
  * `node modelled-move.ts` prints the requests and the duration for each store.
  */
 import process from 'node:process';
-import { encodeTimer } from '../../../lib/aws/delayed/timer-item.ts';
-import { createAdmission } from '../../../lib/aws/restore/admit-process.ts';
-import { LAYOUT_KEY } from '../../../lib/aws/shared/table-layout.ts';
+import { CPU_MS, elapsedMs } from '../../../lib/cli/cost/function-cpu.ts';
 import { LAYOUT_VERSION } from '../../../lib/core/layout.ts';
-import { delayedObjectName } from '../../../lib/format/object-key.ts';
-import { encodeUlid } from '../../../lib/format/ulid.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
-import { CPU_MS, elapsedMs } from '../../../lib/programs/cost/function-cpu.ts';
+import { encodeTimer } from '../../../lib/stores/aws/delayed/timer-item.ts';
+import { createAdmission } from '../../../lib/stores/aws/restore/admit-process.ts';
+import { LAYOUT_KEY } from '../../../lib/stores/aws/shared/table-layout.ts';
+import { delayedObjectName } from '../../../lib/stores/format/object-key.ts';
+import { encodeUlid } from '../../../lib/stores/format/ulid.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { createQueue } from '../../bench/simulated-aws/instance-cpu.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';

@@ -1,9 +1,9 @@
 /** Records the transactions of some requests, and restores the table to the middle of each. */
 import { expect } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi } from '../../support/api.ts';

@@ -1,14 +1,14 @@
 /** Servers, functions and audits with another bucket than their table's. The stage has `table1` and `bucket1`. */
 import { randomBytes } from 'node:crypto';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { errorOf, failureOf } from '../../../lib/aws/sdk/aws-error.ts';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
-import { LAYOUT_KEY, RECHECK_MS } from '../../../lib/aws/shared/table-layout.ts';
-import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
+import { errorOf, failureOf } from '../../../lib/stores/aws/sdk/aws-error.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { LAYOUT_KEY, RECHECK_MS } from '../../../lib/stores/aws/shared/table-layout.ts';
+import { decodeTail } from '../../../lib/stores/aws/streams/tail-item.ts';
 import { START_MS } from '../../support/api.ts';
 import { Account, HOUR_MS, NEVER } from './account.ts';
 
-vi.mock('../../../lib/aws/sdk/create-aws.ts');
+vi.mock('../../../lib/stores/aws/sdk/create-aws.ts');
 
 const SERVES = 'serves';
 const MISMATCH = 'table table1 belongs to the bucket bucket1, not bucket2; check --bucket';

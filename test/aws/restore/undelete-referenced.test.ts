@@ -1,7 +1,7 @@
 /** A bucket that has lost all its objects since the restore point. */
 import { expect, test } from 'vitest';
-import { surveyTable } from '../../../lib/aws/restore/survey-table.ts';
-import { undeleteReferenced } from '../../../lib/aws/restore/undelete-referenced.ts';
+import { surveyTable } from '../../../lib/stores/aws/restore/survey-table.ts';
+import { undeleteReferenced } from '../../../lib/stores/aws/restore/undelete-referenced.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { openService } from './restored-table.ts';

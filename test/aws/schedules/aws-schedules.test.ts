@@ -1,9 +1,9 @@
 /** The wake-ups of schedules on a table, and what a restore can leave of them (PROTOCOL R32). */
 import { expect, test } from 'vitest';
-import { repairSchedules } from '../../../lib/aws/schedules/aws-schedules.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { setSchedule } from '../../../lib/services/schedules/manage-schedule.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { repairSchedules } from '../../../lib/stores/aws/schedules/aws-schedules.ts';
 import { createStage } from '../../bench/simulated-aws/stage.ts';
 import { batchOf } from '../../support/batches.ts';
 

@@ -1,8 +1,8 @@
 /** Retries of AWS requests: which are retried, how often, with what back-off, and the side effects reported. */
 import { expect, test } from 'vitest';
-import { type AwsRequest, createAwsCalls } from '../../../lib/aws/sdk/aws-call.ts';
-import { createAwsMetrics } from '../../../lib/aws/sdk/aws-metrics.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { type AwsRequest, createAwsCalls } from '../../../lib/stores/aws/sdk/aws-call.ts';
+import { createAwsMetrics } from '../../../lib/stores/aws/sdk/aws-metrics.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createManualClock, settle } from '../../support/manual-clock.ts';
 
 type Effect = AwsRequest<unknown>['effect'];

@@ -2,8 +2,8 @@
 import { TransactionCanceledException } from '@aws-sdk/client-dynamodb';
 import { S3ServiceException } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
-import { AttemptTimeout, errorOf, failureOf } from '../../../lib/aws/sdk/aws-error.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { AttemptTimeout, errorOf, failureOf } from '../../../lib/stores/aws/sdk/aws-error.ts';
 
 function serviceError(name: string, httpStatusCode: number, more: object = {}): Error {
   const $metadata = { httpStatusCode, ...more };

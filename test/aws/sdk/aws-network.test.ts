@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { ListBucketsCommand, S3Client } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
-import { failureOf } from '../../../lib/aws/sdk/aws-error.ts';
-import { type Aws, createAws } from '../../../lib/aws/sdk/create-aws.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { failureOf } from '../../../lib/stores/aws/sdk/aws-error.ts';
+import { type Aws, createAws } from '../../../lib/stores/aws/sdk/create-aws.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createManualClock, type ManualClock } from '../../support/manual-clock.ts';
 
 interface Service extends AsyncDisposable {

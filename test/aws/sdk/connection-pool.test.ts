@@ -1,6 +1,6 @@
 /** What the pools of a process share. */
 import { expect, test } from 'vitest';
-import { createConnectionPool } from '../../../lib/aws/sdk/connection-pool.ts';
+import { createConnectionPool } from '../../../lib/stores/aws/sdk/connection-pool.ts';
 
 test('DR8: all connections use one TLS context', () => {
   const [first, second] = [1, 2].map(

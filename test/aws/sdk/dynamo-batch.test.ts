@@ -1,6 +1,6 @@
 /** Unprocessed items of a DynamoDB batch are retried, but not indefinitely. */
 import { expect, test } from 'vitest';
-import type { ItemKey } from '../../../lib/aws/shared/table.ts';
+import type { ItemKey } from '../../../lib/stores/aws/shared/table.ts';
 import { OVER_CAPACITY, RESET } from '../../support/aws/aws-faults.ts';
 import { createOfflineAws, result } from '../../support/aws/offline-aws.ts';
 

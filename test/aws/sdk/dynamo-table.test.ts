@@ -1,6 +1,6 @@
 /** The requests sent to DynamoDB and the mapping of its errors, without a service. */
 import { expect, test } from 'vitest';
-import type { ResendPolicy, WriteResult } from '../../../lib/aws/shared/table.ts';
+import type { ResendPolicy, WriteResult } from '../../../lib/stores/aws/shared/table.ts';
 import {
   type Fault,
   INTERNAL_ERROR,

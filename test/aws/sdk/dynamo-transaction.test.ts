@@ -1,6 +1,6 @@
 /** Transactions that DynamoDB cancels, loses or is still processing. */
 import { expect, test } from 'vitest';
-import type { TransactionStep } from '../../../lib/aws/shared/table.ts';
+import type { TransactionStep } from '../../../lib/stores/aws/shared/table.ts';
 import {
   canceled,
   type Fault,

@@ -4,7 +4,7 @@ import {
   createHedgedGet,
   rangeSizeClass,
   type SizeClass,
-} from '../../../lib/aws/sdk/hedged-get.ts';
+} from '../../../lib/stores/aws/sdk/hedged-get.ts';
 import { createManualClock, settle } from '../../support/manual-clock.ts';
 
 interface Sent {

@@ -8,8 +8,8 @@ import {
   createInvoke,
   createInvokeAssist,
   createInvokeSigner,
-} from '../../../lib/aws/sdk/invoke-function.ts';
-import { InvokeRefused } from '../../../lib/aws/shared/retry-invoke.ts';
+} from '../../../lib/stores/aws/sdk/invoke-function.ts';
+import { InvokeRefused } from '../../../lib/stores/aws/shared/retry-invoke.ts';
 
 const CREDENTIALS = {
   accessKeyId: 'AKIDEXAMPLE',

@@ -1,7 +1,7 @@
 /** The requests sent to S3 and the mapping of its errors, without a service. */
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { deleteInParts, ThrottledDeletion } from '../../../lib/aws/shared/objects.ts';
+import { deleteInParts, ThrottledDeletion } from '../../../lib/stores/aws/shared/objects.ts';
 import {
   type AwsFaults,
   type Fault,

@@ -1,6 +1,6 @@
 import { S3Client } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
-import { SigningHash } from '../../../lib/aws/sdk/signing-hash.ts';
+import { SigningHash } from '../../../lib/stores/aws/sdk/signing-hash.ts';
 
 const { sha256: SdkHash } = new S3Client({ region: 'us-east-1' }).config;
 const BYTES = Uint8Array.from({ length: 64 }, (_, at) => at);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { errorOf, failureOf } from '../../../lib/aws/sdk/aws-error.ts';
-import { requireResources } from '../../../lib/aws/sdk/store-resources.ts';
+import { errorOf, failureOf } from '../../../lib/stores/aws/sdk/aws-error.ts';
+import { requireResources } from '../../../lib/stores/aws/sdk/store-resources.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 
 const LOCATION = { table: 'events', bucket: 'bodies', region: 'eu-west-1' };

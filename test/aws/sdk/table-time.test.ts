@@ -1,6 +1,6 @@
 import { ListTablesCommand } from '@aws-sdk/client-dynamodb';
 import { expect, test } from 'vitest';
-import { createAwsClients } from '../../../lib/aws/sdk/aws-clients.ts';
+import { createAwsClients } from '../../../lib/stores/aws/sdk/aws-clients.ts';
 
 test("T23: the table's time is the Date of its latest response that has one", async () => {
   const date = 'Sun, 29 Nov 2026 10:00:00 GMT';

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { createAwsCalls, REPAIR_RETRIES } from '../../../lib/aws/sdk/aws-call.ts';
-import { createAwsMetrics } from '../../../lib/aws/sdk/aws-metrics.ts';
-import { createDynamoTable } from '../../../lib/aws/sdk/dynamo-table.ts';
-import { createUndelete } from '../../../lib/aws/sdk/undelete-objects.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsCalls, REPAIR_RETRIES } from '../../../lib/stores/aws/sdk/aws-call.ts';
+import { createAwsMetrics } from '../../../lib/stores/aws/sdk/aws-metrics.ts';
+import { createDynamoTable } from '../../../lib/stores/aws/sdk/dynamo-table.ts';
+import { createUndelete } from '../../../lib/stores/aws/sdk/undelete-objects.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createVersionListing } from '../../support/aws/version-listing.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 

@@ -1,19 +1,20 @@
 /** A stream on the AWS store in memory, with access to its drafts and key indexes. */
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { saveSkipped } from '../../../lib/aws/read/skipped-ranges.ts';
-import { loadDrafts } from '../../../lib/aws/segments/draft-list.ts';
-import { loadKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
-import { keyIndexListKey } from '../../../lib/aws/shared/table-key.ts';
+
+import { corruptError } from '../../../lib/ports/store-error.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { saveSkipped } from '../../../lib/stores/aws/read/skipped-ranges.ts';
+import { loadDrafts } from '../../../lib/stores/aws/segments/draft-list.ts';
+import { loadKeyIndexes } from '../../../lib/stores/aws/segments/key-index-list.ts';
+import { keyIndexListKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import {
   keyIndexName,
   parseChunkObjectName,
   parseKeyIndexName,
   parseSegmentObjectName,
-} from '../../../lib/format/object-key.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { corruptError } from '../../../lib/ports/store-error.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+} from '../../../lib/stores/format/object-key.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi } from '../../support/api.ts';

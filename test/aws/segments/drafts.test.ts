@@ -1,9 +1,9 @@
 /** Drafts and key tags (PROTOCOL R38, R39), with the real limits. */
 import { expect, test, vi } from 'vitest';
-import { measureRange } from '../../../lib/aws/read/measure-range.ts';
-import { draftListKey } from '../../../lib/aws/shared/table-key.ts';
-import { chunkPrefix, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
-import { tagOfKey } from '../../../lib/format/tail-ref.ts';
+import { measureRange } from '../../../lib/stores/aws/read/measure-range.ts';
+import { draftListKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { chunkPrefix, parseSegmentObjectName } from '../../../lib/stores/format/object-key.ts';
+import { tagOfKey } from '../../../lib/stores/format/tail-ref.ts';
 import { all } from '../../support/client/client-api.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { range } from '../../support/read/read-steps.ts';

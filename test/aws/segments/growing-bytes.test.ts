@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { GrowingBytes } from '../../../lib/aws/segments/growing-bytes.ts';
+import { GrowingBytes } from '../../../lib/stores/aws/segments/growing-bytes.ts';
 
 const KIB = 1024;
 

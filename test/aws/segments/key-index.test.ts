@@ -1,14 +1,14 @@
 /** Key indexes (PROTOCOL R40), with the real limits. drafts.test.ts compares random histories with a full scan. */
 import { expect, test } from 'vitest';
-import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
-import { loadKeyIndexes, saveKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
-import { keyIndexListKey } from '../../../lib/aws/shared/table-key.ts';
+import { StoreError } from '../../../lib/ports/store-error.ts';
+import { findDue } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { loadKeyIndexes, saveKeyIndexes } from '../../../lib/stores/aws/segments/key-index-list.ts';
+import { keyIndexListKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import {
   parseChunkObjectName,
   parseKeyIndexName,
   parseSegmentObjectName,
-} from '../../../lib/format/object-key.ts';
-import { StoreError } from '../../../lib/ports/store-error.ts';
+} from '../../../lib/stores/format/object-key.ts';
 import { createApi } from '../../support/api.ts';
 import { all, clientOf, offsets, take } from '../../support/client/client-api.ts';
 import { range } from '../../support/read/read-steps.ts';

@@ -1,7 +1,7 @@
 /** Segment retention, sealing and packing by maintenance only, without a publish (SPEC T4, T5, T7). */
 import { describe, expect, test } from 'vitest';
-import type { Table } from '../../../lib/aws/shared/table.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize, idOf, streamName } from '../../support/batches.ts';

@@ -5,11 +5,11 @@
 import { randomFillSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import process from 'node:process';
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
-import { encodeChunkObject } from '../../../lib/format/chunk-object.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
+import { encodeChunkObject } from '../../../lib/stores/format/chunk-object.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { append, createStream, publish } from '../../contract/contract-steps.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';

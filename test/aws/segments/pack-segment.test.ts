@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { parseSegmentObjectName } from '../../../lib/format/object-key.ts';
+import { parseSegmentObjectName } from '../../../lib/stores/format/object-key.ts';
 import {
   append,
   createStream,

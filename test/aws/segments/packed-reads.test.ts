@@ -1,8 +1,8 @@
 /** How a missing or corrupt piece is reported to readers (SPEC O16). */
 import { describe, expect, test } from 'vitest';
-import { saveSkipped } from '../../../lib/aws/read/skipped-ranges.ts';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import { LostMessages, StoreError } from '../../../lib/ports/store-error.ts';
+import { saveSkipped } from '../../../lib/stores/aws/read/skipped-ranges.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
 import {
   append,
   bodiesOf,

@@ -1,8 +1,8 @@
 /** Packing that is far behind, or that follows a long history. */
 import { expect, test } from 'vitest';
-import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
-import { PackingTurns } from '../../../lib/aws/segments/packing-turns.ts';
-import { controlKey } from '../../../lib/aws/shared/table-key.ts';
+import { findDue } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { PackingTurns } from '../../../lib/stores/aws/segments/packing-turns.ts';
+import { controlKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import {

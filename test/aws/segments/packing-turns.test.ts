@@ -1,8 +1,8 @@
 /** Packers fill the read window, finish large pieces one after another, and stop with their run. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { WINDOW_OBJECTS } from '../../../lib/aws/read/read-window.ts';
-import { PackingTurns } from '../../../lib/aws/segments/packing-turns.ts';
+import { WINDOW_OBJECTS } from '../../../lib/stores/aws/read/read-window.ts';
+import { PackingTurns } from '../../../lib/stores/aws/segments/packing-turns.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { watchRequests } from '../../support/aws/watch-requests.ts';
 import { publishSegments, SOON_MS } from './segment-steps.ts';

@@ -1,7 +1,7 @@
 /** Maintenance on a versioned bucket, where deleted names still take up space in a listing. */
 import { expect, test } from 'vitest';
-import { horizonAt } from '../../../lib/aws/streams/horizon.ts';
-import { chunkObjectName } from '../../../lib/format/object-key.ts';
+import { horizonAt } from '../../../lib/stores/aws/streams/horizon.ts';
+import { chunkObjectName } from '../../../lib/stores/format/object-key.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { START_MS } from '../../support/api.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';

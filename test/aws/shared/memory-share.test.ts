@@ -2,11 +2,11 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { parseFunctionSettings } from '../../../functions/settings.ts';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { WINDOW_BYTES } from '../../../lib/aws/read/read-window.ts';
-import { PACKING_LIMITS } from '../../../lib/aws/segments/pack-segment.ts';
 import { memoryShareOf } from '../../../lib/core/function-memory.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { WINDOW_BYTES } from '../../../lib/stores/aws/read/read-window.ts';
+import { PACKING_LIMITS } from '../../../lib/stores/aws/segments/pack-segment.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createHistory } from '../../bench/simulated-aws/histories.ts';
 import { append, createStream, publish, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';

@@ -1,8 +1,8 @@
 /** Work that a throttled table interrupts continues where it stopped, and pays for no write twice (PROTOCOL R35). */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
-import { loadEntries, putAbsentEntries } from '../../../lib/aws/values/entry-items.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { loadEntries, putAbsentEntries } from '../../../lib/stores/aws/values/entry-items.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { bodiesIn, holding, releaseAt } from '../../contract/delayed/timer-steps.ts';
 import { keyed } from '../../contract/publish/value-steps.ts';

@@ -1,6 +1,6 @@
 /** How one process loads and caches streams. */
 import { expect, test } from 'vitest';
-import type { Table } from '../../../lib/aws/shared/table.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 import { append, createStream, publish, STREAM } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { settle } from '../../support/manual-clock.ts';

@@ -1,7 +1,7 @@
 /** A stream's usage figures under concurrent changes and damage. */
 import { expect, test } from 'vitest';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import { controlKey } from '../../../lib/aws/shared/table-key.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import { controlKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize } from '../../support/batches.ts';

@@ -1,9 +1,9 @@
 /** Creating or deleting a super stream with a crash after any step, or concurrently with another (PROTOCOL R19). */
 import { describe, expect, test } from 'vitest';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import { SUPER_STREAMS } from '../../../lib/aws/shared/table-key.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import type { SuperStreamEntry } from '../../../lib/ports/super-streams.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import { SUPER_STREAMS } from '../../../lib/stores/aws/shared/table-key.ts';
 import { append } from '../../contract/contract-steps.ts';
 import {
   superStreamName,

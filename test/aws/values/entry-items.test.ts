@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
+import { NEVER_MS } from '../../../lib/core/log/deduplication.ts';
 import {
   loadEntries,
   putEntries,
   removeObsoleteEntries,
-} from '../../../lib/aws/values/entry-items.ts';
-import { NEVER_MS } from '../../../lib/core/log/deduplication.ts';
+} from '../../../lib/stores/aws/values/entry-items.ts';
 import { STREAM_ID } from '../../contract/contract-steps.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 

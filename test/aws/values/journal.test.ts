@@ -1,9 +1,9 @@
 /** The journal of deduplication values and idempotency keys in a stream's tail (PROTOCOL R17). */
 import { describe, expect, test } from 'vitest';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
-import { encodeDetails, entryHash, hashText } from '../../../lib/aws/values/journal.ts';
-import { ENTRIES_KEPT } from '../../../lib/aws/values/spill-journal.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { encodeDetails, entryHash, hashText } from '../../../lib/stores/aws/values/journal.ts';
+import { ENTRIES_KEPT } from '../../../lib/stores/aws/values/spill-journal.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import * as steps from '../../contract/publish/value-steps.ts';
 import { START_MS } from '../../support/api.ts';

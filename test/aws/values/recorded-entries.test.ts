@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hasSameSpilled } from '../../../lib/aws/values/recorded-entries.ts';
+import { hasSameSpilled } from '../../../lib/stores/aws/values/recorded-entries.ts';
 
 const TAIL = { streamId: 'a', epoch: 1, next: 5, journal: { base: 3, legacyThrough: 0 } };
 

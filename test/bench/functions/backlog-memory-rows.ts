@@ -4,13 +4,13 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findDue } from '../../../lib/aws/maintenance/due-work.ts';
-import { idOf, sequenceOf } from '../../../lib/aws/maintenance/list-tasks.ts';
-import { numberValue, textValue } from '../../../lib/aws/shared/attribute.ts';
-import { TIMER_SHARDS, tailKey } from '../../../lib/aws/shared/table-key.ts';
-import { LAYOUT_KEY } from '../../../lib/aws/shared/table-layout.ts';
+import { STAGE } from '../../../lib/cli/cost/varve-bill.ts';
 import { LAYOUT_VERSION } from '../../../lib/core/layout.ts';
-import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
+import { findDue } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { idOf, sequenceOf } from '../../../lib/stores/aws/maintenance/list-tasks.ts';
+import { numberValue, textValue } from '../../../lib/stores/aws/shared/attribute.ts';
+import { TIMER_SHARDS, tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { LAYOUT_KEY } from '../../../lib/stores/aws/shared/table-layout.ts';
 import { buildFunctions } from '../../../scripts/build-functions.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { range } from '../../support/read/read-steps.ts';

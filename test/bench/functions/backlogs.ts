@@ -1,33 +1,33 @@
 /** Heavy backlogs of scheduled work, prepared on the fleet model without latency. */
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { bulkPuts } from '../../../lib/aws/delayed/bulk-item.ts';
-import { putDue } from '../../../lib/aws/maintenance/due-work.ts';
+import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { bulkPuts } from '../../../lib/stores/aws/delayed/bulk-item.ts';
+import { putDue } from '../../../lib/stores/aws/maintenance/due-work.ts';
 import {
   bytesValue,
   listOf,
   listValue,
   numberValue,
   textValue,
-} from '../../../lib/aws/shared/attribute.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
+} from '../../../lib/stores/aws/shared/attribute.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
 import {
   indexPartition,
   keyIndexListKey,
   offsetSortKey,
   tailKey,
-} from '../../../lib/aws/shared/table-key.ts';
-import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
+} from '../../../lib/stores/aws/shared/table-key.ts';
+import { decodeTail } from '../../../lib/stores/aws/streams/tail-item.ts';
 import {
   chunkObjectName,
   chunkPrefix,
   delayedObjectName,
   keyIndexPrefix,
   segmentPrefix,
-} from '../../../lib/format/object-key.ts';
-import { encodeTailRef } from '../../../lib/format/tail-ref.ts';
-import { encodeUlid } from '../../../lib/format/ulid.ts';
-import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+} from '../../../lib/stores/format/object-key.ts';
+import { encodeTailRef } from '../../../lib/stores/format/tail-ref.ts';
+import { encodeUlid } from '../../../lib/stores/format/ulid.ts';
 import { batchOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { declareTargets, type Route } from '../simulated-aws/delay-targets.ts';

@@ -1,7 +1,7 @@
 /** The requests whose CPU time is measured. Events have 256 B and a key. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { WINDOW_OBJECTS } from '../../../lib/aws/read/read-window.ts';
+import { WINDOW_OBJECTS } from '../../../lib/stores/aws/read/read-window.ts';
 import type { Instance } from './instance.ts';
 import type { Call, Reply, StandIns } from './stand-ins.ts';
 

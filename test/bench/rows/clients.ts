@@ -16,7 +16,7 @@ const WARM_UP_MESSAGES = 12_000;
 const QUICK_WARM_UP_MESSAGES = 500;
 const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.url));
 const BARE_SERVER = pathOf('../bare-server.ts');
-const SERVER = pathOf('../../../lib/server.ts');
+const SERVER = pathOf('../../../lib/server/server.ts');
 /** The only row that has the floor: a Node server that writes and syncs each body, and nothing else. */
 const FLOOR_ROW = 'one publish at a time';
 

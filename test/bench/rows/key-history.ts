@@ -1,7 +1,7 @@
 /** Reads the history of single keys from a folder. */
 import { join } from 'node:path';
 import { connect } from '../../../lib/client/connect.ts';
-import type { Stream } from '../../../lib/client/stream.ts';
+import type { Stream } from '../../../lib/client/resources/stream.ts';
 import { encodeFrameHeader, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';
 import { seededRandom } from '../../support/seeded-random.ts';

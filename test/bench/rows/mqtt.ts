@@ -10,7 +10,7 @@ import { setTimeout } from 'node:timers/promises';
 import { connect as connectAmqp } from 'amqplib';
 import { connect, connectAsync } from 'mqtt';
 import { generate } from 'mqtt-packet';
-import { generateSecret } from '../../../lib/process/password-hash.ts';
+import { generateSecret } from '../../../lib/system/password-hash.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { Missing } from '../contender.ts';
 import { startMosquitto } from '../contenders/mosquitto-process.ts';

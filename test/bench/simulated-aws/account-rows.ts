@@ -1,7 +1,8 @@
 /** Rows for push under an account's quota, outages and prices. Each figure is the higher of two seeds. */
+
+import { AWS_PRICES as PRICES } from '../../../lib/cli/cost/prices.ts';
+import { SECONDS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
-import { AWS_PRICES as PRICES } from '../../../lib/programs/cost/prices.ts';
-import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
 import { queueReference } from '../../../lib/services/groups/load-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';

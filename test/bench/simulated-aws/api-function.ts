@@ -2,14 +2,15 @@
  * The API function on the fleet model, for the real client: each concurrent request takes an instance of the Lambda
  * application, which starts with empty caches. Instances and clients each have a link of their own.
  */
-import { createHedgedGet, rangeSizeClass } from '../../../lib/aws/sdk/hedged-get.ts';
+
 import { type Client, connect } from '../../../lib/client/connect.ts';
-import { createLambdaApp, type LambdaApp } from '../../../lib/http/lambda/lambda-app.ts';
-import { createBodyBudget } from '../../../lib/http/shared/body-budget.ts';
-import { createCrossOrigin } from '../../../lib/http/shared/cross-origin.ts';
-import { createAllTurns } from '../../../lib/http/shared/turns.ts';
-import { createUnsentResponses } from '../../../lib/http/shared/unsent-responses.ts';
-import { createHttpMetrics } from '../../../lib/http/system/http-metrics.ts';
+import { createLambdaApp, type LambdaApp } from '../../../lib/protocols/http/lambda/lambda-app.ts';
+import { createBodyBudget } from '../../../lib/protocols/http/shared/body-budget.ts';
+import { createCrossOrigin } from '../../../lib/protocols/http/shared/cross-origin.ts';
+import { createAllTurns } from '../../../lib/protocols/http/shared/turns.ts';
+import { createUnsentResponses } from '../../../lib/protocols/http/shared/unsent-responses.ts';
+import { createHttpMetrics } from '../../../lib/protocols/http/system/http-metrics.ts';
+import { createHedgedGet, rangeSizeClass } from '../../../lib/stores/aws/sdk/hedged-get.ts';
 import { timerOf } from '../../support/client/client-timers.ts';
 import { BYTES_PER_MS, createQueue } from './instance-cpu.ts';
 

@@ -1,6 +1,7 @@
 /** An application on the fleet model, from the real client's publish to the handler, with what the stage is billed. */
+
+import { SECONDS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
 import { connect } from '../../../lib/client/connect.ts';
-import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
 import { timerOf } from '../../support/client/client-timers.ts';

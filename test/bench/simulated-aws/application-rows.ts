@@ -1,5 +1,5 @@
 /** Small applications: their bill from publish to handler, beside the estimate of `varve cost`. */
-import { HOURS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
+import { HOURS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
 import {
   type Application,
   MESSAGE_BYTES,

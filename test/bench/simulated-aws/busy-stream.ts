@@ -2,22 +2,23 @@
  * A stream whose load is too large to publish. It writes the index items, seals and tasks that its publishes would, and
  * each ref stands for `weight` of them. Its chunks exist only as names, which scaled-stage.ts serves.
  */
-import { putDue, scheduleSegments } from '../../../lib/aws/maintenance/due-work.ts';
-import { loadDrafts } from '../../../lib/aws/segments/draft-list.ts';
-import { areSmall, scheduleDraft } from '../../../lib/aws/segments/draft-schedule.ts';
-import { encodeSegment, pieceValue } from '../../../lib/aws/segments/segment-item.ts';
-import { sealedFrom } from '../../../lib/aws/segments/stream-segments.ts';
-import { listValue, numberValue } from '../../../lib/aws/shared/attribute.ts';
-import { controlKey, tailKey } from '../../../lib/aws/shared/table-key.ts';
-import { encodeIndexItem } from '../../../lib/aws/streams/stream-index.ts';
+
+import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { putDue, scheduleSegments } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { loadDrafts } from '../../../lib/stores/aws/segments/draft-list.ts';
+import { areSmall, scheduleDraft } from '../../../lib/stores/aws/segments/draft-schedule.ts';
+import { encodeSegment, pieceValue } from '../../../lib/stores/aws/segments/segment-item.ts';
+import { sealedFrom } from '../../../lib/stores/aws/segments/stream-segments.ts';
+import { listValue, numberValue } from '../../../lib/stores/aws/shared/attribute.ts';
+import { controlKey, tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { encodeIndexItem } from '../../../lib/stores/aws/streams/stream-index.ts';
 import {
   chunkObjectName,
   parseChunkObjectName,
   segmentObjectName,
-} from '../../../lib/format/object-key.ts';
-import { SegmentBuilder } from '../../../lib/format/segments/segment-builder.ts';
-import { encodeUlid } from '../../../lib/format/ulid.ts';
-import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+} from '../../../lib/stores/format/object-key.ts';
+import { SegmentBuilder } from '../../../lib/stores/format/segments/segment-builder.ts';
+import { encodeUlid } from '../../../lib/stores/format/ulid.ts';
 import { batchOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 

@@ -1,5 +1,5 @@
 /** Loads at and beyond the ceilings of docs/capacity.md, their remedies, and a whole stage. Each row has one seed. */
-import { CEILINGS } from '../../../lib/programs/cost/ceilings.ts';
+import { CEILINGS } from '../../../lib/cli/cost/ceilings.ts';
 import { BENCH_SIZE } from './bench-size.ts';
 import { type LiveLoad, measureLive } from './live-load.ts';
 import { measureReminders } from './reminder-load.ts';

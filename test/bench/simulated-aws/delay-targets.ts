@@ -1,5 +1,5 @@
 /** Declares the streams, queues and delayed exchanges that hold a row's messages, each on a chosen shard. */
-import { TIMER_SHARDS, timerShard } from '../../../lib/aws/shared/table-key.ts';
+
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { bindExchange } from '../../../lib/services/exchanges/bindings.ts';
 import { declareExchange } from '../../../lib/services/exchanges/exchanges.ts';
@@ -8,6 +8,7 @@ import { publishMessages } from '../../../lib/services/publish/publish-messages.
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { TIMER_SHARDS, timerShard } from '../../../lib/stores/aws/shared/table-key.ts';
 import { settingsOf } from '../../support/exchanges/exchange-steps.ts';
 import { range } from '../../support/read/read-steps.ts';
 

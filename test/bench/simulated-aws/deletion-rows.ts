@@ -1,8 +1,9 @@
 /** Deleted streams are reclaimed under S3's write limit, while another stream takes publishes. Each row has one seed. */
-import { streamPrefix } from '../../../lib/format/object-key.ts';
+
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { deleteStream } from '../../../lib/services/streams/change-stream.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { streamPrefix } from '../../../lib/stores/format/object-key.ts';
 import { batchOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { sendAtRandom } from './arrivals.ts';

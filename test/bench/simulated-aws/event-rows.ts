@@ -1,5 +1,5 @@
 /** The latency and price of single events on one stream, each with a key and an idempotency key. */
-import { backoffMs, RETRY_DEFAULTS } from '../../../lib/client/retry.ts';
+import { backoffMs, RETRY_DEFAULTS } from '../../../lib/client/transport/retry.ts';
 import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';

@@ -1,7 +1,8 @@
 /** Streams with one message each reach their `delete_after` together, beside streams with ordinary retention. */
-import { REGISTRY, TOMBSTONES } from '../../../lib/aws/shared/table-key.ts';
+
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { REGISTRY, TOMBSTONES } from '../../../lib/stores/aws/shared/table-key.ts';
 import { batchOf } from '../../support/batches.ts';
 import { createStage, type Stage } from './stage.ts';
 

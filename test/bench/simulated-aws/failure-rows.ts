@@ -1,5 +1,5 @@
 /** Single jobs of which a share fails, each with its own error text. A push target or four workers handle them. */
-import { Nack } from '../../../lib/client/nack.ts';
+import { Nack } from '../../../lib/client/work/nack.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { queueReference } from '../../../lib/services/groups/load-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';

@@ -1,9 +1,10 @@
 /** The log of another process without latency. The measured process has not cached its publishes. */
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+
 import type { LogStore } from '../../../lib/ports/log-store.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import type { SlowStores } from './slow-stores.ts';
 
 export function createFastLog({ fast }: SlowStores): LogStore {

@@ -1,11 +1,10 @@
 /** Rows for separate function instances, each serving one request at a time. They run in virtual time, so load on the machine does not affect them. */
 
+import { computingMs } from '../../../lib/cli/cost/function-cpu.ts';
+import { AWS_PRICES } from '../../../lib/cli/cost/prices.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
-import { isReplacementRecordName } from '../../../lib/format/object-key.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import { computingMs } from '../../../lib/programs/cost/function-cpu.ts';
-import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
 import { redriveQueue } from '../../../lib/services/dead-letters/redrive-queue.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
@@ -23,6 +22,7 @@ import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { declareSuperStream } from '../../../lib/services/super-streams/super-streams.ts';
+import { isReplacementRecordName } from '../../../lib/stores/format/object-key.ts';
 import { batchOf, batchWith } from '../../support/batches.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
 import { SMALL } from '../messages.ts';

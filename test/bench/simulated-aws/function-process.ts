@@ -3,7 +3,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { buffer } from 'node:stream/consumers';
-import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
+import { STAGE } from '../../../lib/cli/cost/varve-bill.ts';
 import { lambdaFlags } from '../functions/instance.ts';
 
 const { maintainMemoryMb } = STAGE;

@@ -1,12 +1,12 @@
 /** Builds histories of events with keys on the fleet model, without latency, and reads them as the client does. */
 import { createCipheriv } from 'node:crypto';
-import { PACKING_LIMITS } from '../../../lib/aws/segments/pack-segment.ts';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import type { Components } from '../../../lib/services/components.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { readMessages } from '../../../lib/services/read/read-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { PACKING_LIMITS } from '../../../lib/stores/aws/segments/pack-segment.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { createFleet } from './fleet.ts';
 

@@ -1,7 +1,7 @@
 /** The CPU time that a function instance spends on each store call, mostly in the SDK and Node's HTTP client. */
 import process from 'node:process';
-import { decodeBulkIndex } from '../../../lib/format/delayed-object.ts';
-import { CPU_MS, elapsedMs } from '../../../lib/programs/cost/function-cpu.ts';
+import { CPU_MS, elapsedMs } from '../../../lib/cli/cost/function-cpu.ts';
+import { decodeBulkIndex } from '../../../lib/stores/format/delayed-object.ts';
 
 export const CALL_MS = Number(process.env['VARVE_CALL_MS'] ?? CPU_MS.storeCall);
 

@@ -1,5 +1,5 @@
 /** A key's history on new instances of the API function, before and after a read has had the stream indexed. */
-import { loadKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
+import { loadKeyIndexes } from '../../../lib/stores/aws/segments/key-index-list.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { createApiFunction, runTicking } from './api-function.ts';
 import { createStage } from './stage.ts';

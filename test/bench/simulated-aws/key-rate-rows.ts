@@ -1,5 +1,5 @@
 /** Tenants that import jobs through an API with a limit for each, beside quiet tenants. */
-import { Nack } from '../../../lib/client/nack.ts';
+import { Nack } from '../../../lib/client/work/nack.ts';
 import { decodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { TenantApi } from '../../support/tenant-api.ts';

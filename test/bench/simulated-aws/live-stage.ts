@@ -2,11 +2,11 @@
  * A stage for the real client, whose requests share the API's instances with publishers and so rarely meet a warm cache.
  * Instances also pay CPU time for each item that they read and each KiB that they send.
  */
-import { CPU_MS } from '../../../lib/programs/cost/function-cpu.ts';
-import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
-import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
-import { HOURS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
-import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+import { CPU_MS } from '../../../lib/cli/cost/function-cpu.ts';
+import { AWS_PRICES } from '../../../lib/cli/cost/prices.ts';
+import { varveBill } from '../../../lib/cli/cost/varve-bill.ts';
+import { HOURS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
+import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
 import { connectClient, invokeApp, startApp, withTransfers } from './api-function.ts';
 import { withCpuTime } from './instance-cpu.ts';
 import { createStage } from './stage.ts';

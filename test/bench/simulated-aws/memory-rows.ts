@@ -2,7 +2,7 @@
  * The peak memory of the largest work, on eight streams at once. A row fails above half of a function's default memory,
  * or above three quarters of 512 MB.
  */
-import { putDue } from '../../../lib/aws/maintenance/due-work.ts';
+import { putDue } from '../../../lib/stores/aws/maintenance/due-work.ts';
 import { BACKLOG_MEMORY_ROWS } from '../functions/backlog-memory-rows.ts';
 import { createFleet } from './fleet.ts';
 import { MEMORY_MB, runFunction, type Task } from './function-process.ts';

@@ -1,8 +1,9 @@
 /** Targets whose delayed messages are numbered, so that a lost, early, repeated, reordered or cancelled one shows. */
-import { encodeTimer } from '../../../lib/aws/delayed/timer-item.ts';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
+
 import { cancelDelayed } from '../../../lib/services/delayed/list-delayed.ts';
 import { decodeBatch, encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { encodeTimer } from '../../../lib/stores/aws/delayed/timer-item.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { addFindings, noFindings, type SentMessage } from './delay-findings.ts';
 import { declareTargets } from './delay-targets.ts';
 

@@ -1,7 +1,7 @@
 /** Rows for push delivery on a deployed stage. They run in virtual time. */
 
+import { INVOKE_LATENCY } from '../../../lib/cli/cost/store-latency.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
-import { INVOKE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
 import { changeGroup, declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { setTarget } from '../../../lib/services/push/manage-target.ts';

@@ -1,5 +1,5 @@
 /** An application that publishes, reads, works and delays about once a second, on resources of its own and without retries. */
-import { TIMER_SHARDS } from '../../../lib/aws/shared/table-key.ts';
+import { TIMER_SHARDS } from '../../../lib/stores/aws/shared/table-key.ts';
 import { numberedDelays } from './numbered-delays.ts';
 import { type Outcome, offer } from './offered-calls.ts';
 

@@ -1,15 +1,16 @@
 /** The repair and audit of a restored stream that takes ten plain publishes a second, while one request in 100 fails. */
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { repairTable } from '../../../lib/aws/restore/repair-table.ts';
-import { undeleteReferenced } from '../../../lib/aws/restore/undelete-referenced.ts';
-import { createAwsCalls, REPAIR_RETRIES } from '../../../lib/aws/sdk/aws-call.ts';
-import { createAwsMetrics } from '../../../lib/aws/sdk/aws-metrics.ts';
-import { createUndelete } from '../../../lib/aws/sdk/undelete-objects.ts';
-import { chunkObjectName, parseChunkObjectName } from '../../../lib/format/object-key.ts';
-import { encodeUlid } from '../../../lib/format/ulid.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { repairTable } from '../../../lib/stores/aws/restore/repair-table.ts';
+import { undeleteReferenced } from '../../../lib/stores/aws/restore/undelete-referenced.ts';
+import { createAwsCalls, REPAIR_RETRIES } from '../../../lib/stores/aws/sdk/aws-call.ts';
+import { createAwsMetrics } from '../../../lib/stores/aws/sdk/aws-metrics.ts';
+import { createUndelete } from '../../../lib/stores/aws/sdk/undelete-objects.ts';
+import { chunkObjectName, parseChunkObjectName } from '../../../lib/stores/format/object-key.ts';
+import { encodeUlid } from '../../../lib/stores/format/ulid.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createVersionListing } from '../../support/aws/version-listing.ts';
 import { batchOf } from '../../support/batches.ts';
 import { seededRandom } from '../../support/seeded-random.ts';

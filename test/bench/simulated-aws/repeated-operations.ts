@@ -1,6 +1,6 @@
 /** The operations that an application is most likely to repeat. Each prepares its data, and returns the call with a number. */
 import type { Client } from '../../../lib/client/connect.ts';
-import { Nack } from '../../../lib/client/nack.ts';
+import { Nack } from '../../../lib/client/work/nack.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { BENCH_SIZE } from './bench-size.ts';
 

@@ -3,7 +3,7 @@
  * a bucket on the loopback interface through the SDK. A rate is the lower of the modelled one and the
  * CPU-bound one of the warm process.
  */
-import { elapsedMs } from '../../../lib/programs/cost/function-cpu.ts';
+import { elapsedMs } from '../../../lib/cli/cost/function-cpu.ts';
 import { MEMORY_MB, runFunction } from './function-process.ts';
 import { createHistory } from './histories.ts';
 import { modelPacking, modelRead } from './replay-rows.ts';

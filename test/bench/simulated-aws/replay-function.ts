@@ -1,11 +1,11 @@
 /** The process that function-process.ts starts: it maintains or scans, with a copy of the table in memory. */
 import { once } from 'node:events';
 import process from 'node:process';
-import { createAws } from '../../../lib/aws/sdk/create-aws.ts';
-import { loadKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAws } from '../../../lib/stores/aws/sdk/create-aws.ts';
+import { loadKeyIndexes } from '../../../lib/stores/aws/segments/key-index-list.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { memoryOf } from '../memory.ts';
 import { createFleet } from './fleet.ts';
 import { FILTERS, readHistory, requirePacked } from './histories.ts';

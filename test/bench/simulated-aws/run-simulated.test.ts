@@ -1,6 +1,6 @@
 /** A short run of all rows, to check that the benchmark works. Its figures are meaningless. */
 import { expect, test } from 'vitest';
-import { DERIVED_REFS } from '../../../lib/aws/streams/placed-refs.ts';
+import { DERIVED_REFS } from '../../../lib/stores/aws/streams/placed-refs.ts';
 import type { Result } from '../results.ts';
 import { describeInjected, runSimulated } from './run-simulated.ts';
 

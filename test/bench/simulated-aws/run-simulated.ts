@@ -4,7 +4,7 @@
  * counts as store time. The AWS SDK and the network are not included.
  */
 
-import { STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
+import { STORE_LATENCY } from '../../../lib/cli/cost/store-latency.ts';
 import type { Result } from '../results.ts';
 import { PROJECTION_ROWS } from '../rows/projections.ts';
 import { ACCOUNT_ROWS } from './account-rows.ts';

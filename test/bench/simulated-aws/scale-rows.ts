@@ -1,10 +1,11 @@
 /** Rows for scheduled work that needs assistants. Each reports the worst of its seeds. */
-import { loadDrafts } from '../../../lib/aws/segments/draft-list.ts';
-import { MESSAGES_PER_TASK } from '../../../lib/aws/segments/draft-schedule.ts';
+
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { setSchedule } from '../../../lib/services/schedules/manage-schedule.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { loadDrafts } from '../../../lib/stores/aws/segments/draft-list.ts';
+import { MESSAGES_PER_TASK } from '../../../lib/stores/aws/segments/draft-schedule.ts';
 import { batchOf } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { sendAtRandom } from './arrivals.ts';

@@ -2,13 +2,14 @@
  * A stage whose instances also pay CPU time for the items that they read and the bytes that they pack. Each ref of a busy
  * stream costs the time, the money and the room in a page or a piece of `weight` publishes.
  */
-import { DRAFT_OBJECTS_MIN } from '../../../lib/aws/segments/draft-schedule.ts';
-import { PACKING_LIMITS } from '../../../lib/aws/segments/pack-segment.ts';
-import { encodeChunkObject } from '../../../lib/format/chunk-object.ts';
-import { parseSegmentObjectName } from '../../../lib/format/object-key.ts';
-import { elapsedMs } from '../../../lib/programs/cost/function-cpu.ts';
-import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
+
+import { elapsedMs } from '../../../lib/cli/cost/function-cpu.ts';
+import { AWS_PRICES } from '../../../lib/cli/cost/prices.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { DRAFT_OBJECTS_MIN } from '../../../lib/stores/aws/segments/draft-schedule.ts';
+import { PACKING_LIMITS } from '../../../lib/stores/aws/segments/pack-segment.ts';
+import { encodeChunkObject } from '../../../lib/stores/format/chunk-object.ts';
+import { parseSegmentObjectName } from '../../../lib/stores/format/object-key.ts';
 import { createQueue } from './instance-cpu.ts';
 import { createStage } from './stage.ts';
 

@@ -1,8 +1,6 @@
 /** Rows for the work of `deliver` and `maintain` under load. They run in virtual time. */
 
 import { createHash } from 'node:crypto';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
-import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
@@ -10,6 +8,8 @@ import { receiveFromQueue, settleInQueue } from '../../../lib/services/queues/co
 import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { decodeTail } from '../../../lib/stores/aws/streams/tail-item.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
 import { batchOf } from '../../support/batches.ts';

@@ -1,7 +1,7 @@
 /** Prices single messages through a default queue with a function as its target, from publish to trim. */
 import { randomBytes } from 'node:crypto';
+import { AWS_PRICES } from '../../../lib/cli/cost/prices.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
-import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
 import { queueReference } from '../../../lib/services/groups/load-group.ts';
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';

@@ -1,5 +1,5 @@
 /** Pushed keys whose jobs are slow beside quick ones, with a default target and with the settings that isolate keys. */
-import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
+import { AWS_PRICES } from '../../../lib/cli/cost/prices.ts';
 import { decodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { runTicking } from './api-function.ts';

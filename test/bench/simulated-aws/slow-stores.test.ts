@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
+import { STORE_LATENCY } from '../../../lib/cli/cost/store-latency.ts';
 import { createDraw, createSlowStores } from './slow-stores.ts';
 
 const CALLS = ['s3Put', 's3Get', 'dynamodbWrite', 'dynamodbRead'] as const;

@@ -4,9 +4,9 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import { deviationOf, STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
+import { deviationOf, STORE_LATENCY } from '../../../lib/cli/cost/store-latency.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 import { createMemoryObjects, type MemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { seededRandom } from '../../support/seeded-random.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { batchOf } from '../../support/batches.ts';
 import { deployedFunction, INVOKE_DELIVER, TABLE } from './deployment.ts';
 import { createStage } from './stage.ts';

@@ -1,16 +1,17 @@
 /** The service on slow stores, behind a real socket: the whole server except for its process. */
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { createPollingWaker } from '../../../lib/aws/read/polling-waker.ts';
-import { startServing } from '../../../lib/http/server/serve.ts';
-import { createBodyBudget } from '../../../lib/http/shared/body-budget.ts';
-import { createCrossOrigin } from '../../../lib/http/shared/cross-origin.ts';
-import { createHttpMetrics } from '../../../lib/http/system/http-metrics.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+
+import { startServing } from '../../../lib/protocols/http/server/serve.ts';
+import { createBodyBudget } from '../../../lib/protocols/http/shared/body-budget.ts';
+import { createCrossOrigin } from '../../../lib/protocols/http/shared/cross-origin.ts';
+import { createHttpMetrics } from '../../../lib/protocols/http/system/http-metrics.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { createLogMetrics, type LogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createPollingWaker } from '../../../lib/stores/aws/read/polling-waker.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createSlowStores, type SlowStores } from './slow-stores.ts';
 
 export interface Simulated {

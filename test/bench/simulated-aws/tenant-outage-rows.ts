@@ -1,5 +1,5 @@
 /** Healthy tenants whose jobs sometimes fail once, beside tenants whose jobs all fail, each with its own error text. */
-import { Nack } from '../../../lib/client/nack.ts';
+import { Nack } from '../../../lib/client/work/nack.ts';
 import { decodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { runTicking } from './api-function.ts';

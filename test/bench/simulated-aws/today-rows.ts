@@ -1,9 +1,9 @@
 /** Reads of the active segment through the client, on new instances of the API function, while `maintain` runs on its schedule. */
 import { randomFillSync } from 'node:crypto';
+import { AWS_PRICES } from '../../../lib/cli/cost/prices.ts';
+import { STAGE } from '../../../lib/cli/cost/varve-bill.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { parseGroup } from '../../../lib/core/groups/parse-group.ts';
-import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
-import { STAGE } from '../../../lib/programs/cost/varve-bill.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';

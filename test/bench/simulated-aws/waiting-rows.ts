@@ -1,6 +1,7 @@
 /** Sources whose next work is always one interval away: the runs of `deliver` that wait for it, and the stage's bill. */
-import { Nack } from '../../../lib/client/nack.ts';
-import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
+
+import { SECONDS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
+import { Nack } from '../../../lib/client/work/nack.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { INVOKE_MS, runTicking } from './api-function.ts';
 import { createLiveStage } from './live-stage.ts';

@@ -2,11 +2,11 @@
  * S3's limit on the writes to one partitioned prefix, of which a new bucket has one. Each key of a bulk deletion counts.
  * Puts and deletions go through the real adapter, so they have its retries.
  */
-import { createAwsCalls } from '../../../lib/aws/sdk/aws-call.ts';
-import { createAwsMetrics } from '../../../lib/aws/sdk/aws-metrics.ts';
-import { createS3Objects } from '../../../lib/aws/sdk/s3-objects.ts';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createAwsCalls } from '../../../lib/stores/aws/sdk/aws-call.ts';
+import { createAwsMetrics } from '../../../lib/stores/aws/sdk/aws-metrics.ts';
+import { createS3Objects } from '../../../lib/stores/aws/sdk/s3-objects.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 
 const WRITES_PER_SECOND = 3_500;
 /** Assumed, like the next. */

@@ -1,15 +1,15 @@
 /** Writes a packed history of single events straight into a fleet's stores, because publishing millions takes too long. */
 import { randomFillSync } from 'node:crypto';
-import { encodeSegment, pieceValue } from '../../../lib/aws/segments/segment-item.ts';
-import { listOf, listValue, numberValue } from '../../../lib/aws/shared/attribute.ts';
-import { controlKey } from '../../../lib/aws/shared/table-key.ts';
-import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
-import { segmentObjectName } from '../../../lib/format/object-key.ts';
-import { SegmentBuilder } from '../../../lib/format/segments/segment-builder.ts';
-import { encodeUlid } from '../../../lib/format/ulid.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { encodeSegment, pieceValue } from '../../../lib/stores/aws/segments/segment-item.ts';
+import { listOf, listValue, numberValue } from '../../../lib/stores/aws/shared/attribute.ts';
+import { controlKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { decodeTail } from '../../../lib/stores/aws/streams/tail-item.ts';
+import { segmentObjectName } from '../../../lib/stores/format/object-key.ts';
+import { SegmentBuilder } from '../../../lib/stores/format/segments/segment-builder.ts';
+import { encodeUlid } from '../../../lib/stores/format/ulid.ts';
 import { encodeRecords, logicalBytes } from '../../../lib/wire/record.ts';
 
 const MIB = 1024 * 1024;

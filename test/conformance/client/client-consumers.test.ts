@@ -1,9 +1,9 @@
 /** Client library consumers: storing offsets, resuming and reprocessing. */
 import { setTimeout } from 'node:timers/promises';
 import { describe, expect } from 'vitest';
-import type { Message } from '../../../lib/client/message.ts';
-import type { Page } from '../../../lib/client/page.ts';
-import type { Reading } from '../../../lib/client/reading.ts';
+import type { Page } from '../../../lib/client/read/page.ts';
+import type { Reading } from '../../../lib/client/read/reading.ts';
+import type { Message } from '../../../lib/client/shared/message.ts';
 import { test } from '../../support/api-test.ts';
 import { all, clientOf, interceptedFetch, offsets, take } from '../../support/client/client-api.ts';
 import { store, storedOf } from '../../support/consumers/consumer-steps.ts';

@@ -1,6 +1,6 @@
 /** Publishing delayed messages with the client library. */
 import { describe, expect } from 'vitest';
-import { HELD_PER_REQUEST_MAX } from '../../../lib/client/message-lines.ts';
+import { HELD_PER_REQUEST_MAX } from '../../../lib/client/read/message-lines.ts';
 import * as core from '../../../lib/core/delayed/delayed-message.ts';
 import { START_MS } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';

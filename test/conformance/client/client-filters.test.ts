@@ -1,8 +1,8 @@
 /** Filtered reads and follows with the client library. */
 import { describe, expect } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import type { FilterOptions } from '../../../lib/client/filter.ts';
-import type { Message } from '../../../lib/client/message.ts';
+import type { FilterOptions } from '../../../lib/client/read/filter.ts';
+import type { Message } from '../../../lib/client/shared/message.ts';
 import { inProcess, test } from '../../support/api-test.ts';
 import { all, clientOf, interceptedFetch, offsets, take } from '../../support/client/client-api.ts';
 import { startCuttingProxy } from '../../support/client/cutting-proxy.ts';

@@ -1,6 +1,6 @@
 import { describe, expect } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import type { Message } from '../../../lib/client/message.ts';
+import type { Message } from '../../../lib/client/shared/message.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { bodies, offsets } from '../../support/client/client-api.ts';
 import { startCuttingProxy } from '../../support/client/cutting-proxy.ts';

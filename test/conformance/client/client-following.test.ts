@@ -1,9 +1,9 @@
 /** Client library followers: catching up, connection resets, gaps and proxies that cannot stream. */
 import { describe, expect } from 'vitest';
-import type { FollowOptions } from '../../../lib/client/follow.ts';
-import type { Message } from '../../../lib/client/message.ts';
-import type { Gap } from '../../../lib/client/page.ts';
-import type { Reading } from '../../../lib/client/reading.ts';
+import type { FollowOptions } from '../../../lib/client/read/follow.ts';
+import type { Gap } from '../../../lib/client/read/page.ts';
+import type { Reading } from '../../../lib/client/read/reading.ts';
+import type { Message } from '../../../lib/client/shared/message.ts';
 import type { Api } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
 import {

@@ -1,14 +1,14 @@
 /** Durations and times with a fraction of a millisecond, as jitter produces them. */
 import { expect } from 'vitest';
-import { millisecondsOf } from '../../../lib/client/duration.ts';
-import { Nack } from '../../../lib/client/nack.ts';
-import { apiFields } from '../../../lib/client/options.ts';
+import { millisecondsOf } from '../../../lib/client/shared/duration.ts';
+import { apiFields } from '../../../lib/client/shared/options.ts';
+import { Nack } from '../../../lib/client/work/nack.ts';
 import { GROUP_FIELDS } from '../../../lib/core/groups/parse-group.ts';
 import { STREAM_FIELDS } from '../../../lib/core/log/settings.ts';
 import { PUSH_FIELDS } from '../../../lib/core/push/parse-target.ts';
 import { QUEUE_FIELDS } from '../../../lib/core/queues/queue-settings.ts';
 import { SCHEDULE_FIELDS } from '../../../lib/core/schedules/parse-schedule.ts';
-import { pushEvent } from '../../../lib/testing.ts';
+import { pushEvent } from '../../../lib/testing/testing.ts';
 import { START_MS } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { all, clientOf } from '../../support/client/client-api.ts';

@@ -1,7 +1,7 @@
 /** Client library group members under lost responses and broken connections. */
 import { describe, expect, vi } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import type { DeliveredMessage } from '../../../lib/client/received.ts';
+import type { DeliveredMessage } from '../../../lib/client/work/received.ts';
 import type { Api } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { clientOf, fetchOf, offsets } from '../../support/client/client-api.ts';

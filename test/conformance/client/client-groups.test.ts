@@ -1,6 +1,6 @@
 /** Client library group members: handling, returning and handing over messages. */
 import { describe, expect } from 'vitest';
-import { Nack } from '../../../lib/client/nack.ts';
+import { Nack } from '../../../lib/client/work/nack.ts';
 import { clientOf, interceptedFetch, offsets } from '../../support/client/client-api.ts';
 import { endWithTest, groupOf, QUIET, work } from '../../support/client/client-group-steps.ts';
 import { deliveries, shown, statuses } from '../../support/groups/group-steps.ts';

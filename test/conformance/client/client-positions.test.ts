@@ -1,6 +1,6 @@
 /** Where the client's readers start, and what they report about it. */
 import { expect, vi } from 'vitest';
-import { loadTracked } from '../../../lib/client/read.ts';
+import { loadTracked } from '../../../lib/client/read/read.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { all, clientOf, interceptedFetch, offsets, take } from '../../support/client/client-api.ts';
 import { store, storedOf } from '../../support/consumers/consumer-steps.ts';

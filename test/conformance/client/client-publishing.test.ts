@@ -1,8 +1,8 @@
 /** The client library's publisher against a slow server and broken connections. */
 import { describe, expect } from 'vitest';
-import type { ClientError } from '../../../lib/client/client-error.ts';
 import { connect } from '../../../lib/client/connect.ts';
-import { systemTimer } from '../../../lib/client/timer.ts';
+import type { ClientError } from '../../../lib/client/shared/client-error.ts';
+import { systemTimer } from '../../../lib/client/shared/timer.ts';
 import type { Components } from '../../../lib/services/components.ts';
 import type { LocalApi } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';

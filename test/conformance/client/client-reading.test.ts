@@ -1,7 +1,7 @@
 /** Client library readers: connection resets, gaps and recreated streams. */
 import { describe, expect } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import type { Message } from '../../../lib/client/message.ts';
+import type { Message } from '../../../lib/client/shared/message.ts';
 import { inProcess, test } from '../../support/api-test.ts';
 import {
   all,

@@ -1,6 +1,6 @@
 /** Super stream groups in the client library: a claim covers one partition, and a member covers all. */
 import { describe, expect } from 'vitest';
-import type { DeliveredMessage } from '../../../lib/client/received.ts';
+import type { DeliveredMessage } from '../../../lib/client/work/received.ts';
 import { clientOf } from '../../support/client/client-api.ts';
 import { endWithTest, QUIET, work } from '../../support/client/client-group-steps.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';

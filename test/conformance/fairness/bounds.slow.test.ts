@@ -1,9 +1,9 @@
 /** Fair delivery with merged claims, very many keys in flight, and damaged messages. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { encodeTurns } from '../../../lib/format/stored-turns.ts';
 import { corruptError } from '../../../lib/ports/store-error.ts';
 import { loadGroup, queueReference } from '../../../lib/services/groups/load-group.ts';
 import { mergeClaims } from '../../../lib/services/queues/consume-queue.ts';
+import { encodeTurns } from '../../../lib/stores/format/stored-turns.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { occupy } from '../../support/groups/group-steps.ts';
 import { cycle, distinct, FAIR, keysIn, withTenants } from '../../support/groups/tenant-steps.ts';

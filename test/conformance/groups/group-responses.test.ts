@@ -1,7 +1,7 @@
 /** Group responses that need several requests to set up, checked against the OpenAPI document. */
 import { expect } from 'vitest';
 import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';
-import type { Ingress } from '../../../lib/http/shared/request.ts';
+import type { Ingress } from '../../../lib/protocols/http/shared/request.ts';
 import { type Answer, type LocalApi, readAnswer } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import {

@@ -1,7 +1,7 @@
 /** A trace tells a dead letter from a finished message. */
 import { describe, expect, vi } from 'vitest';
-import { describeOutcome } from '../../../lib/health/dead-letter-text.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { describeOutcome } from '../../../lib/reports/dead-letter-text.ts';
 import { ack, declareGroup, nack, publishMany, receive } from '../../support/groups/group-steps.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { STREAM } from '../../support/publish/publish-steps.ts';

@@ -1,7 +1,7 @@
 /** `/v1/openapi.json` and `/v1/docs`: caching, revalidation and content security. */
 import { createHash } from 'node:crypto';
 import { describe, expect } from 'vitest';
-import type { ApiDocument } from '../../../lib/http/openapi/api-document.ts';
+import type { ApiDocument } from '../../../lib/protocols/http/openapi/api-document.ts';
 import { steadyHeaders } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
 import { document } from '../../support/http/described-answer.ts';

@@ -1,7 +1,7 @@
 /** The errors that any operation can return are documented for each operation. */
 import { describe, expect } from 'vitest';
-import { ROUTES } from '../../../lib/http/app.ts';
 import { StoreError, type StoreErrorKind } from '../../../lib/ports/store-error.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { createApiOn, createBrokenApi, storeFor } from '../../support/faulty-api.ts';
 import { EXAMPLE_CLAIM } from '../../support/groups/group-steps.ts';

@@ -3,7 +3,7 @@
  * fields.
  */
 import { expect } from 'vitest';
-import { ROUTES } from '../../../lib/http/app.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
 import type { CallOptions } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { CONSUMER_REQUESTS } from '../../support/consumers/consumer-requests.ts';

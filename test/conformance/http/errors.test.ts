@@ -9,7 +9,8 @@ import { createStream, numbered, publish, STREAM } from '../../support/publish/p
 
 const test = inProcess('faults in the store');
 
-const INSIDE = '/var/lib/varve/log.db: SQLITE_IOERR in runs, at Object.step (lib/embedded/x.ts:7)';
+const INSIDE =
+  '/var/lib/varve/log.db: SQLITE_IOERR in runs, at Object.step (lib/stores/embedded/x.ts:7)';
 const MESSAGES = `${STREAM}/messages`;
 
 const UNKNOWN_ID = '0'.repeat(44);

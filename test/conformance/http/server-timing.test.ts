@@ -1,7 +1,7 @@
 /** `Server-Timing`: the time spent in the store, and the total. */
 import { describe, expect } from 'vitest';
-import { ROUTES } from '../../../lib/http/app.ts';
-import { usesStore } from '../../../lib/http/openapi/operation.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
+import { usesStore } from '../../../lib/protocols/http/openapi/operation.ts';
 import type { Answer, LocalApi } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
 import { createApiOn, createFaultyApi } from '../../support/faulty-api.ts';

@@ -45,7 +45,7 @@ test('IN31: under raw=true, no header of another system is refused', async ({ ap
 test('IN23: the headers of a publish, and those that a relay passes on, get no warning', async ({
   api,
 }) => {
-  const pushed = readSource('lib/http/push/payloads.ts').text.match(
+  const pushed = readSource('lib/protocols/http/push/payloads.ts').text.match(
     /(?<=')varve-[\w-]+(?<!key)(?=')/g,
   );
   const names = [...pushed, 'varve-next', 'varve-header-a', 'varve-idempotency-key'];

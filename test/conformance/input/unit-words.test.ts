@@ -1,12 +1,12 @@
 /** Durations and sizes as people write them, in each of their readers. */
 import { expect } from 'vitest';
-import { withoutTightening } from '../../../lib/cdk/rollback-limits.ts';
-import { millisecondsOf } from '../../../lib/client/duration.ts';
-import { writeRejection } from '../../../lib/client/nack.ts';
-import { parseLinger } from '../../../lib/config/store-config.ts';
+import { millisecondsOf } from '../../../lib/client/shared/duration.ts';
+import { writeRejection } from '../../../lib/client/work/nack.ts';
 import { Arguments, queueFields, streamFields } from '../../../lib/core/amqp/declarations.ts';
-import { parseDuration } from '../../../lib/core/log/duration.ts';
 import { parsePolicy } from '../../../lib/core/policies/policy.ts';
+import { parseDuration } from '../../../lib/core/values/duration.ts';
+import { withoutTightening } from '../../../lib/deploy/cdk/rollback-limits.ts';
+import { parseLinger } from '../../../lib/server/config/store-config.ts';
 import { test } from '../../support/api-test.ts';
 
 test.for([

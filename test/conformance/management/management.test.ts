@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { parseAccessConfig } from '../../../lib/config/access-config.ts';
+import { parseAccessConfig } from '../../../lib/server/config/access-config.ts';
 import { createApi } from '../../support/api.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';

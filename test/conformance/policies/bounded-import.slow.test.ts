@@ -1,7 +1,7 @@
 /** The limits of an import and of patterns, and imports that take several requests. */
 import { describe, expect, vi } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import { createLambdaApp } from '../../../lib/http/lambda/lambda-app.ts';
+import { createLambdaApp } from '../../../lib/protocols/http/lambda/lambda-app.ts';
 import { createApi } from '../../support/api.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { told } from '../../support/publish/publish-steps.ts';

@@ -1,7 +1,7 @@
 /** Idempotency keys over HTTP, on every kind of destination. */
 import { describe, expect, onTestFinished } from 'vitest';
-import { prepareMessage } from '../../../lib/client/outgoing-message.ts';
-import { encodeBatch } from '../../../lib/client/publish-batch.ts';
+import { prepareMessage } from '../../../lib/client/publish/outgoing-message.ts';
+import { encodeBatch } from '../../../lib/client/publish/publish-batch.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { createApi } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';

@@ -1,7 +1,7 @@
 /** What a failed call leaves in the status, the history and the dead letter, and who may see it. */
 
 import { describe, expect, test } from 'vitest';
-import { diagnoseGroup } from '../../../lib/health/diagnosis.ts';
+import { diagnoseGroup } from '../../../lib/reports/diagnosis.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { DONE, FAILED, failing, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';

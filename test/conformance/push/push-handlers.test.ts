@@ -1,9 +1,9 @@
 /** The client's handlers against the server: unstarted messages, and the class of an error. */
 import { describe, expect, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import { exampleText } from '../../../lib/health/diagnosis.ts';
-import { reportedResult } from '../../../lib/http/push/failure-report.ts';
-import { encodePayload } from '../../../lib/http/push/payloads.ts';
+import { reportedResult } from '../../../lib/protocols/http/push/failure-report.ts';
+import { encodePayload } from '../../../lib/protocols/http/push/payloads.ts';
+import { exampleText } from '../../../lib/reports/diagnosis.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';

@@ -1,7 +1,7 @@
 /** When a description says that slow calls hold up other keys. */
 
 import { describe, expect, test } from 'vitest';
-import { diagnose, stateOf } from '../../../lib/health/diagnosis.ts';
+import { diagnose, stateOf } from '../../../lib/reports/diagnosis.ts';
 import { DONE, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 
 const SLOW_MS = 8_000;

@@ -1,7 +1,7 @@
 /** The client, metrics, and the service options that a protocol gateway uses. */
 
 import { expect } from 'vitest';
-import { Nack } from '../../../lib/client/nack.ts';
+import { Nack } from '../../../lib/client/work/nack.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { publishToExchange } from '../../../lib/services/exchanges/publish-to-exchange.ts';
 import { QUEUE_REJECTIONS, settleInQueue } from '../../../lib/services/queues/consume-queue.ts';

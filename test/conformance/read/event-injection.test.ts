@@ -1,6 +1,6 @@
 /** Event injection: messages that contain line endings or text that looks like another event. */
 import { describe, expect } from 'vitest';
-import { EventParser } from '../../../lib/client/event-parser.ts';
+import { EventParser } from '../../../lib/client/read/event-parser.ts';
 import { test } from '../../support/api-test.ts';
 import { createStream, STREAM } from '../../support/publish/publish-steps.ts';
 

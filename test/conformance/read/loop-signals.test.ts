@@ -1,6 +1,6 @@
 /** A read tells a plain loop why it makes no progress. */
 import { expect, onTestFinished } from 'vitest';
-import type { Warning } from '../../../lib/http/shared/warnings.ts';
+import type { Warning } from '../../../lib/protocols/http/shared/warnings.ts';
 import { type Api, createApi, type LocalApi } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
 import { store, storedOf } from '../../support/consumers/consumer-steps.ts';

@@ -1,7 +1,7 @@
 /** Warnings about positions outside the stream, for reads and groups. */
 import { expect, vi } from 'vitest';
-import { READ_FORMATS } from '../../../lib/http/read/read-format.ts';
-import { createCrossOrigin } from '../../../lib/http/shared/cross-origin.ts';
+import { READ_FORMATS } from '../../../lib/protocols/http/read/read-format.ts';
+import { createCrossOrigin } from '../../../lib/protocols/http/shared/cross-origin.ts';
 import openApi from '../../golden/openapi.json' with { type: 'json' };
 import { inProcess, test } from '../../support/api-test.ts';
 import { clientOf, offsets } from '../../support/client/client-api.ts';

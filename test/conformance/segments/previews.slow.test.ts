@@ -1,10 +1,10 @@
 /** A preview tells what a change would remove. Most cases then make the change, and compare. */
 import { describe, expect, test as plainTest } from 'vitest';
 import { GROUP_FIELDS } from '../../../lib/core/groups/parse-group.ts';
-import { namesWhere } from '../../../lib/core/log/field-table.ts';
 import { STREAM_FIELDS } from '../../../lib/core/log/settings.ts';
 import type { RemovingTable } from '../../../lib/core/log/tightening.ts';
 import { QUEUE_FIELDS } from '../../../lib/core/queues/queue-settings.ts';
+import { namesWhere } from '../../../lib/core/values/field-table.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import type { Api, LocalApi } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { EXCHANGES, timerPartition, timerShard } from '../../../lib/aws/shared/table-key.ts';
 import { runSchedules } from '../../../lib/services/schedules/run-schedules.ts';
+import { EXCHANGES, timerPartition, timerShard } from '../../../lib/stores/aws/shared/table-key.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { interceptTable } from '../../simulation/scenarios/intercept.ts';

@@ -6,7 +6,7 @@ import {
   groupDifference,
   parseGroup,
 } from '../../../lib/core/groups/parse-group.ts';
-import type { Fields } from '../../../lib/core/log/field-table.ts';
+import type { Fields } from '../../../lib/core/values/field-table.ts';
 
 function settingsOf(fields: Fields, filter?: string) {
   const parsed = parseGroup(filter === undefined ? fields : { ...fields, filter: 0 }, filter);

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AssertionFailed } from '../../../lib/core/assert.ts';
-import { formatDuration, parseDuration } from '../../../lib/core/log/duration.ts';
+import { formatDuration, parseDuration } from '../../../lib/core/values/duration.ts';
 
 const ok = (ms: number) => ({ kind: 'ok', ms });
 const reject = (reason: RegExp) => ({ kind: 'reject', reason: expect.stringMatching(reason) });

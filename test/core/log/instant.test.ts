@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { parseInstant } from '../../../lib/core/log/instant.ts';
+import { parseInstant } from '../../../lib/core/values/instant.ts';
 
 const ok = (ms: number) => ({ kind: 'ok', ms });
 const reject = (reason: RegExp) => ({ kind: 'reject', reason: expect.stringMatching(reason) });

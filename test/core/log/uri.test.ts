@@ -1,7 +1,7 @@
 import { CloudEvent } from 'cloudevents';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { isUri, isUriReference } from '../../../lib/core/log/uri.ts';
+import { isUri, isUriReference } from '../../../lib/core/values/uri.ts';
 
 const EITHER = [
   'https://example.com/a?b=c#d',

@@ -2,8 +2,8 @@
 import { Cron } from 'croner';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { tryParse } from '../../../lib/core/log/field-table.ts';
 import { parseSchedule } from '../../../lib/core/schedules/parse-schedule.ts';
+import { tryParse } from '../../../lib/core/values/field-table.ts';
 import { runs } from '../../support/property-runs.ts';
 
 const parse = (timing) => tryParse(() => parseSchedule({ queue: 'q', message: {}, ...timing }));

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { parseDuration } from '../../../lib/core/log/duration.ts';
+import { parseDuration } from '../../../lib/core/values/duration.ts';
 import { runningApi, startBroker } from '../../amqp/broker.ts';
 import { startRabbitmq } from '../../bench/contenders/rabbitmq-process.ts';
 import { IS_FULL } from '../../support/full-run.ts';

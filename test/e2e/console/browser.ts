@@ -3,8 +3,8 @@ import { execSync } from 'node:child_process';
 import axe from 'axe-core';
 import { type Browser, chromium } from 'playwright-core';
 import { test as base, expect } from 'vitest';
-import { startServer } from '../../../lib/cli/start-server.ts';
 import { connect } from '../../../lib/client/connect.ts';
+import { startServer } from '../../../lib/testing/start-server.ts';
 
 /** For steps that also run in suites with a shorter default. */
 const PATIENCE = { timeout: 30_000 };

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { expect, onTestFinished } from 'vitest';
-import { startServer } from '../../../lib/cli/start-server.ts';
+import { startServer } from '../../../lib/testing/start-server.ts';
 import { runCli } from '../../support/cli.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { act, answer, audit, follow, press, region, test, textOf } from './browser.ts';

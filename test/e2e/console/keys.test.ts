@@ -1,8 +1,8 @@
 /** An operator finds, retries, redrives and drops the messages of one key, and those of other keys stay as they are. */
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
-import { startServer } from '../../../lib/cli/start-server.ts';
 import { type Client, connect, type Group, type Queue } from '../../../lib/client/connect.ts';
+import { startServer } from '../../../lib/testing/start-server.ts';
 import { sign, TOKEN_SETTINGS } from '../../support/tokens.ts';
 import { accept, act, answer, audit, follow, press, region, test, textOf } from './browser.ts';
 

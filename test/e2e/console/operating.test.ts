@@ -2,8 +2,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished } from 'vitest';
-import { startServer } from '../../../lib/cli/start-server.ts';
 import { connect } from '../../../lib/client/connect.ts';
+import { startServer } from '../../../lib/testing/start-server.ts';
 import { sign, TOKEN_SETTINGS } from '../../support/tokens.ts';
 import { act, audit, press, region, test, textOf } from './browser.ts';
 

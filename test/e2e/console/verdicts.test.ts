@@ -5,8 +5,8 @@ import { readdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { startServer } from '../../../lib/cli/start-server.ts';
 import { connect } from '../../../lib/client/connect.ts';
+import { startServer } from '../../../lib/testing/start-server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { follow, region, test, textOf } from './browser.ts';
 

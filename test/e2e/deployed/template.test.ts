@@ -15,11 +15,11 @@ import {
 } from '@aws-sdk/client-lambda';
 import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
-import { resolveSettings } from '../../../lib/cli/shared/stages-file.ts';
-import { removedSettings } from '../../../lib/cli/stage/removed-settings.ts';
 import { signedFetch } from '../../../lib/client/aws.ts';
 import { connect } from '../../../lib/client/connect.ts';
-import { EMULATOR_SETTINGS, parameterName, SETTINGS } from '../../../lib/config/stage-settings.ts';
+import { removedSettings } from '../../../lib/deploy/stage/removed-settings.ts';
+import { EMULATOR_SETTINGS, parameterName, SETTINGS } from '../../../lib/deploy/stage-settings.ts';
+import { resolveSettings } from '../../../lib/deploy/stages-file.ts';
 import { ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { pythonTool, run } from '../../../scripts/local/tools.ts';
 import { IS_FULL } from '../../support/full-run.ts';

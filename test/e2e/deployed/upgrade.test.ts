@@ -9,10 +9,10 @@ import { DescribeTableCommand, DynamoDBClient, PutItemCommand } from '@aws-sdk/c
 import { IAM } from '@aws-sdk/client-iam';
 import { S3 } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test } from 'vitest';
-import { LAYOUT_KEY } from '../../../lib/aws/shared/table-layout.ts';
-import { withStack } from '../../../lib/cli/shared/stack.ts';
-import { settingsOf } from '../../../lib/cli/shared/stages-file.ts';
 import { LAYOUT_VERSION } from '../../../lib/core/layout.ts';
+import { withStack } from '../../../lib/deploy/stack.ts';
+import { settingsOf } from '../../../lib/deploy/stages-file.ts';
+import { LAYOUT_KEY } from '../../../lib/stores/aws/shared/table-layout.ts';
 import { osls, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
 import { fullTest } from '../../support/full-test.ts';

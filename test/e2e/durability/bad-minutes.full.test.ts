@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import type { ClientError } from '../../../lib/client/client-error.ts';
 import { connect } from '../../../lib/client/connect.ts';
-import type { DeliveredMessage } from '../../../lib/client/received.ts';
+import type { ClientError } from '../../../lib/client/shared/client-error.ts';
+import type { DeliveredMessage } from '../../../lib/client/work/received.ts';
 import { all } from '../../support/client/client-api.ts';
 import { FAULT_KINDS } from '../../support/client/faulty-relay.ts';
 import { range } from '../../support/read/read-steps.ts';

@@ -1,7 +1,8 @@
 /** Commits eight times, prints each outcome, and reopens the folder. */
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
+
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { batchOf, idOf, streamName } from '../../support/batches.ts';
 
 const folder = process.argv[2] ?? '';

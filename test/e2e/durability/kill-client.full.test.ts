@@ -1,7 +1,7 @@
 /** The client library's publisher, follower and worker survive kills and restarts of a real server. */
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import type { Message } from '../../../lib/client/message.ts';
+import type { Message } from '../../../lib/client/shared/message.ts';
 import { bodies, offsets } from '../../support/client/client-api.ts';
 import { endWithTest, groupOf } from '../../support/client/client-group-steps.ts';
 import { range } from '../../support/read/read-steps.ts';

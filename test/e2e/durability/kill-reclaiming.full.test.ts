@@ -1,9 +1,9 @@
 /** A server reclaims a large deletion beside active queues, retention, scrapes and commands, and is killed meanwhile. */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { openFolderAudit } from '../../../lib/embedded/maintenance/audit-folder.ts';
-import { openReadOnly } from '../../../lib/embedded/sqlite/database.ts';
 import type { AuditFinding } from '../../../lib/ports/audit.ts';
+import { openFolderAudit } from '../../../lib/stores/embedded/maintenance/audit-folder.ts';
+import { openReadOnly } from '../../../lib/stores/embedded/sqlite/database.ts';
 import {
   callerOf,
   declareQueuesAndLogs,

@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const stored = (start: number) => ({ kind: 'stored', start, end: start + 1 });

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { interruptSignal } from '../../../lib/programs/command.ts';
+import { interruptSignal } from '../../../lib/cli/shared/interruption.ts';
 import { ownerEnvironment } from '../../../scripts/local/deploy.ts';
 import { startEmulator } from '../../../scripts/local/emulator.ts';
 import { ROOT, run } from '../../../scripts/local/tools.ts';

@@ -11,7 +11,7 @@ import { DynamoDBClient, GetItemCommand, PutItemCommand } from '@aws-sdk/client-
 import { beforeAll, describe, expect, test } from 'vitest';
 import { type Client, connect } from '../../../lib/client/connect.ts';
 import { signedFetch } from '../../../lib/client/lambda.ts';
-import { VERSION } from '../../../lib/version.ts';
+import { VERSION } from '../../../lib/core/version.ts';
 import { OWNER, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { type Emulator, startEmulator } from '../../../scripts/local/emulator.ts';
 import { pythonTool, ROOT } from '../../../scripts/local/tools.ts';

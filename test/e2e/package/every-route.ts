@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { expect, onTestFinished } from 'vitest';
-import { ROUTES } from '../../../lib/http/app.ts';
-import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
-import type { Route } from '../../../lib/http/shared/route.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
+import { examplePath } from '../../../lib/protocols/http/openapi/curl-sample.ts';
+import type { Route } from '../../../lib/protocols/http/shared/route.ts';
 import type { Api } from '../../support/api.ts';
 
 const SETTLING = /\/(?:groups\/\w+|queues\/\w+)\/(?:ack|nack|release|extend)$/;

@@ -2,8 +2,8 @@
 import { cpSync, globSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { startServer } from '../../../lib/cli/start-server.ts';
-import { ROUTES } from '../../../lib/http/app.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
+import { startServer } from '../../../lib/testing/start-server.ts';
 import { pythonTool, run } from '../../../scripts/local/tools.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 

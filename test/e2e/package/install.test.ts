@@ -16,7 +16,7 @@ import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { chromium } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { VERSION } from '../../../lib/version.ts';
+import { VERSION } from '../../../lib/core/version.ts';
 import { ownerEnvironment } from '../../../scripts/local/deploy.ts';
 import { installEmulator } from '../../../scripts/local/emulator.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { type Client, connect } from '../../../lib/client/connect.ts';
-import { awsServiceOf, isAwsEndpoint } from '../../../lib/client/hosts.ts';
+import { awsServiceOf, isAwsEndpoint } from '../../../lib/client/transport/hosts.ts';
 import { pythonTool, run } from '../../../scripts/local/tools.ts';
 import { startCuttingProxy } from '../../support/client/cutting-proxy.ts';
 import { AWS, verifyingProxy } from '../../support/http/verifying-proxy.ts';

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import { VERSION } from '../../../lib/version.ts';
+import { VERSION } from '../../../lib/core/version.ts';
 import { freePort } from '../../../scripts/local/emulator.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
 import { range } from '../../support/read/read-steps.ts';

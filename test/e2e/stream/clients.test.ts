@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Offset } from 'rabbitmq-stream-js-client';
 import { expect, onTestFinished, test } from 'vitest';
-import { startServer } from '../../../lib/cli/start-server.ts';
+import { startServer } from '../../../lib/testing/start-server.ts';
 import { until } from '../../amqp/broker.ts';
 import { freePort } from '../../bench/contenders/peer-process.ts';
 import { cheapHash, temporaryPath, usersText } from '../../support/users.ts';

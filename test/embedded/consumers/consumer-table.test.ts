@@ -1,12 +1,15 @@
 /** Many stored offsets are evicted in steps, with commits in between, and their count stays correct. */
 import { describe, expect, test } from 'vitest';
-import type { OffsetSave, SaveOutcome } from '../../../lib/embedded/consumers/consumer-writer.ts';
-import { SaveQueue } from '../../../lib/embedded/shared/save-queue.ts';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { integerOf } from '../../../lib/embedded/sqlite/row-values.ts';
-import { LogReader } from '../../../lib/embedded/streams/log-reader.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import type {
+  OffsetSave,
+  SaveOutcome,
+} from '../../../lib/stores/embedded/consumers/consumer-writer.ts';
+import { SaveQueue } from '../../../lib/stores/embedded/shared/save-queue.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { integerOf } from '../../../lib/stores/embedded/sqlite/row-values.ts';
+import { LogReader } from '../../../lib/stores/embedded/streams/log-reader.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { at, batchOf, consumerName, idOf, streamName } from '../../support/batches.ts';
 
 const S = streamName('s');

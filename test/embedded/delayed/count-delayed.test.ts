@@ -1,9 +1,12 @@
 /** Delayed messages are counted in bounded parts. */
 import { expect, test } from 'vitest';
 import type { DelayTarget } from '../../../lib/core/delayed/delayed-message.ts';
-import { type CountedPart, DelayedCounter } from '../../../lib/embedded/delayed/count-delayed.ts';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
+import {
+  type CountedPart,
+  DelayedCounter,
+} from '../../../lib/stores/embedded/delayed/count-delayed.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { holding } from '../../contract/delayed/timer-steps.ts';
 import { idOf, streamName } from '../../support/batches.ts';
 

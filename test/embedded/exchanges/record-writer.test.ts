@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { integerOf } from '../../../lib/embedded/sqlite/row-values.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { integerOf } from '../../../lib/stores/embedded/sqlite/row-values.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { idOf, streamName } from '../../support/batches.ts';
 import { exchangeIdOf, exchangeName, settingsOf } from '../../support/exchanges/exchange-steps.ts';
 

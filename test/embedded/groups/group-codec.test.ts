@@ -8,7 +8,7 @@ import {
   decodeState,
   encodeRow,
   encodeState,
-} from '../../../lib/embedded/groups/group-codec.ts';
+} from '../../../lib/stores/embedded/groups/group-codec.ts';
 
 const runs = [
   { first: 20, count: 2 },

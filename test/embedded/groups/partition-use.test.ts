@@ -1,8 +1,8 @@
 /** A connection reads the group of each partition once, and again only after it has changed. */
 import { DatabaseSync, StatementSync } from 'node:sqlite';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
 import { append } from '../../contract/contract-steps.ts';
 import { createApi, START_MS } from '../../support/api.ts';
 import {

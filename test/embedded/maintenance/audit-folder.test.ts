@@ -13,11 +13,11 @@ import {
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { openFolderAudit } from '../../../lib/embedded/maintenance/audit-folder.ts';
-import { FolderError } from '../../../lib/embedded/sqlite/folder-error.ts';
 import type { AuditCounts, AuditFinding } from '../../../lib/ports/audit.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { openFolderAudit } from '../../../lib/stores/embedded/maintenance/audit-folder.ts';
+import { FolderError } from '../../../lib/stores/embedded/sqlite/folder-error.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { append, createStream, publish, STREAM_ID } from '../../contract/contract-steps.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

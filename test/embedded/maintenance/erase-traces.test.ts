@@ -3,11 +3,14 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, onTestFinished, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { copyStore } from '../../../lib/embedded/maintenance/copy-store.ts';
-import { Eraser } from '../../../lib/embedded/maintenance/erase-traces.ts';
-import { EARLIER_STREAMS, ErasureTable } from '../../../lib/embedded/maintenance/erasure-table.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { copyStore } from '../../../lib/stores/embedded/maintenance/copy-store.ts';
+import { Eraser } from '../../../lib/stores/embedded/maintenance/erase-traces.ts';
+import {
+  EARLIER_STREAMS,
+  ErasureTable,
+} from '../../../lib/stores/embedded/maintenance/erasure-table.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
 import { createApi } from '../../support/api.ts';
 import { all, clientOf } from '../../support/client/client-api.ts';
 import { createManualClock } from '../../support/manual-clock.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
 import { STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { createManualClock, type ManualClock } from '../../support/manual-clock.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { HistorySample } from '../../../lib/embedded/maintenance/history-sample.ts';
-import { SegmentFiles } from '../../../lib/embedded/segments/segment-files.ts';
-import { openReadOnly } from '../../../lib/embedded/sqlite/database.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { HistorySample } from '../../../lib/stores/embedded/maintenance/history-sample.ts';
+import { SegmentFiles } from '../../../lib/stores/embedded/segments/segment-files.ts';
+import { openReadOnly } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { append, createStream, publish } from '../../contract/contract-steps.ts';
 import { batchOfSize } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

@@ -1,7 +1,7 @@
 /** A store in its own folder, with a manual clock and a record of its log events. */
 import { onTestFinished } from 'vitest';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
-import { type EmbeddedStore, openFolder } from '../../../lib/embedded/embedded-store.ts';
+import { type EmbeddedStore, openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
 import { batchOfSize, idOf, streamName } from '../../support/batches.ts';
 import { createManualClock, type ManualClock } from '../../support/manual-clock.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { openDatabase, pragma } from '../../../lib/embedded/sqlite/database.ts';
-import { integerOf } from '../../../lib/embedded/sqlite/row-values.ts';
-import { LogReader } from '../../../lib/embedded/streams/log-reader.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
+import { openDatabase, pragma } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { integerOf } from '../../../lib/stores/embedded/sqlite/row-values.ts';
+import { LogReader } from '../../../lib/stores/embedded/streams/log-reader.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import {
   at,
   batchOf,

@@ -1,11 +1,11 @@
 /** How the steps of a sweep are shared and bounded. The clock advances only when a step reads it. */
 import type { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { countRemovals } from '../../../lib/embedded/maintenance/removal-queue.ts';
-import { openDatabase, pragma } from '../../../lib/embedded/sqlite/database.ts';
-import { createLogWriter, type LogWriter } from '../../../lib/embedded/writer/log-writer.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { countRemovals } from '../../../lib/stores/embedded/maintenance/removal-queue.ts';
+import { openDatabase, pragma } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { createLogWriter, type LogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { batchOf, idOf, streamName } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

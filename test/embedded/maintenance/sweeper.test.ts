@@ -1,6 +1,6 @@
 /** The pauses between the steps of a sweep. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Sweeper } from '../../../lib/embedded/maintenance/sweeper.ts';
+import { Sweeper } from '../../../lib/stores/embedded/maintenance/sweeper.ts';
 
 /** Sweeps for four seconds, with work that never ends. */
 async function sweep(fails: (step: number) => boolean) {

@@ -1,11 +1,11 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { describe, expect, test } from 'vitest';
 import { PUBLISHERS_PER_STREAM_MAX } from '../../../lib/core/log/limits.ts';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { LogReader } from '../../../lib/embedded/streams/log-reader.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
 import type { Append } from '../../../lib/ports/log-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { LogReader } from '../../../lib/stores/embedded/streams/log-reader.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { at, batchOf, idOf, publisherName, streamName } from '../../support/batches.ts';
 import { noise } from '../../support/noise.ts';
 

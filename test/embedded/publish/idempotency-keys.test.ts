@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, test, vi } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { openFolderAudit } from '../../../lib/embedded/maintenance/audit-folder.ts';
-import { copyStore } from '../../../lib/embedded/maintenance/copy-store.ts';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { openFolderAudit } from '../../../lib/stores/embedded/maintenance/audit-folder.ts';
+import { copyStore } from '../../../lib/stores/embedded/maintenance/copy-store.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { batchOf, idOf, streamName } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { by, create, IDLE, NOW, openStore, run } from '../maintenance/maintained-store.ts';

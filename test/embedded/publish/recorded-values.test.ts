@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { integerOf } from '../../../lib/embedded/sqlite/row-values.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { integerOf } from '../../../lib/stores/embedded/sqlite/row-values.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { batchWith, idOf, streamName } from '../../support/batches.ts';
 
 const S = streamName('s');

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
 import { streamSettingsOf } from '../../../lib/core/queues/queue-settings.ts';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
 import { batchOf } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 

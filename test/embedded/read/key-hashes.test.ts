@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
-import { hashKey, KeyHashes } from '../../../lib/embedded/read/key-hashes.ts';
 import type { Batch, StoredChunk } from '../../../lib/ports/log-store.ts';
+import { hashKey, KeyHashes } from '../../../lib/stores/embedded/read/key-hashes.ts';
 import { at, batchWith } from '../../support/batches.ts';
 import { runs } from '../../support/property-runs.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

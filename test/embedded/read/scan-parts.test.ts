@@ -1,7 +1,7 @@
 /** A filtered read of many single publishes. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { ChunkReader } from '../../../lib/embedded/read/chunk-reader.ts';
 import { LostMessages } from '../../../lib/ports/store-error.ts';
+import { ChunkReader } from '../../../lib/stores/embedded/read/chunk-reader.ts';
 import { createApi } from '../../support/api.ts';
 import { batchWith } from '../../support/batches.ts';
 import { ok } from '../../support/queues/queue-steps.ts';

@@ -10,10 +10,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { openFolderAudit } from '../../../lib/embedded/maintenance/audit-folder.ts';
-import { copyStore } from '../../../lib/embedded/maintenance/copy-store.ts';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { openFolderAudit } from '../../../lib/stores/embedded/maintenance/audit-folder.ts';
+import { copyStore } from '../../../lib/stores/embedded/maintenance/copy-store.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
 import { at } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

@@ -1,8 +1,8 @@
 /** Filters return the same messages before and after packing, when summaries let them skip blocks. */
 import { expect, onTestFinished, test } from 'vitest';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
 import { createScan, readMatchingPage } from '../../../lib/services/read/scan-page.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
 import { encodeRecords, recordBytes } from '../../../lib/wire/record.ts';
 import { at, idOf, streamName } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';

@@ -1,17 +1,17 @@
 /** The components of a folder store without background work, so that tests can step them manually. */
 import { join } from 'node:path';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
+import type { LostMessages } from '../../../lib/ports/store-error.ts';
 import {
   BEGINNING,
   type DueSegment,
   DueSegments,
-} from '../../../lib/embedded/segments/due-segments.ts';
-import { SegmentFiles } from '../../../lib/embedded/segments/segment-files.ts';
-import { SegmentPacker } from '../../../lib/embedded/segments/segment-packer.ts';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { LogReader } from '../../../lib/embedded/streams/log-reader.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
-import type { LostMessages } from '../../../lib/ports/store-error.ts';
+} from '../../../lib/stores/embedded/segments/due-segments.ts';
+import { SegmentFiles } from '../../../lib/stores/embedded/segments/segment-files.ts';
+import { SegmentPacker } from '../../../lib/stores/embedded/segments/segment-packer.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { LogReader } from '../../../lib/stores/embedded/streams/log-reader.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { batchOfSize, idOf, streamName } from '../../support/batches.ts';
 
 export const S = streamName('s');

@@ -1,8 +1,8 @@
 import { readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
 import { LostMessages, StoreError } from '../../../lib/ports/store-error.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
 import { at } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

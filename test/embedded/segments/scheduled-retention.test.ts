@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, test } from 'vitest';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { StreamTable } from '../../../lib/embedded/streams/stream-table.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { StreamTable } from '../../../lib/stores/embedded/streams/stream-table.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { at, batchOfSize, idOf, streamName } from '../../support/batches.ts';
 import {
   by,

@@ -2,9 +2,9 @@ import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, test } from 'vitest';
-import { type EmbeddedStore, openFolder } from '../../../lib/embedded/embedded-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { type EmbeddedStore, openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { at, batchOf, batchOfSize, idOf, streamName } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createIdleCollector } from '../../../lib/embedded/shared/garbage-collection.ts';
+import { createIdleCollector } from '../../../lib/stores/embedded/shared/garbage-collection.ts';
 
 const [IDLE, LIGHT, BUSY] = [0, 0.05, 0.8];
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { PAGE } from '../../../lib/embedded/shared/name-page.ts';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
+import { PAGE } from '../../../lib/stores/embedded/shared/name-page.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
 import { filesBelow, findings } from '../../tidy/source-files.ts';
 
 test.each([
@@ -22,5 +22,5 @@ test.each([
 });
 
 test('no limit is a bare parameter, for which SQLite would compile the statement at each call', () => {
-  expect(findings(filesBelow('lib/embedded', ['.ts']), /\bLIMIT [?:].*/g)).toEqual([]);
+  expect(findings(filesBelow('lib/stores/embedded', ['.ts']), /\bLIMIT [?:].*/g)).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /** Loops of reads let the event loop turn. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { openMemory } from '../../../lib/embedded/embedded-store.ts';
+import { openMemory } from '../../../lib/stores/embedded/embedded-store.ts';
 import { streamName } from '../../support/batches.ts';
 
 /** The returned function makes a read that takes a millisecond. */

@@ -1,9 +1,9 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { openDatabase, pragma } from '../../../lib/embedded/sqlite/database.ts';
-import { syncFolder } from '../../../lib/embedded/sqlite/synced-folder.ts';
-import { transact } from '../../../lib/embedded/sqlite/transaction.ts';
+import { openDatabase, pragma } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { syncFolder } from '../../../lib/stores/embedded/sqlite/synced-folder.ts';
+import { transact } from '../../../lib/stores/embedded/sqlite/transaction.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 test('P2: a commit is synced before it returns: write-ahead log, synchronous FULL', () => {

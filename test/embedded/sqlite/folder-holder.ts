@@ -1,6 +1,6 @@
 /** A process that opens a folder, reports that, and keeps it open until it is killed. */
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 
 await openFolder({
   folder: process.argv[2] ?? '',

@@ -11,10 +11,10 @@ import {
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { FolderError } from '../../../lib/embedded/sqlite/folder-error.ts';
-import { FORMAT_VERSION } from '../../../lib/embedded/sqlite/schema.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { FolderError } from '../../../lib/stores/embedded/sqlite/folder-error.ts';
+import { FORMAT_VERSION } from '../../../lib/stores/embedded/sqlite/schema.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const clock = createSystemClock();

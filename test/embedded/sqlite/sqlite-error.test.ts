@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { CorruptRow } from '../../../lib/embedded/sqlite/row-values.ts';
-import { toStoreError } from '../../../lib/embedded/sqlite/sqlite-error.ts';
-import { CorruptChunk } from '../../../lib/format/corrupt-chunk.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { CorruptRow } from '../../../lib/stores/embedded/sqlite/row-values.ts';
+import { toStoreError } from '../../../lib/stores/embedded/sqlite/sqlite-error.ts';
+import { CorruptChunk } from '../../../lib/stores/format/corrupt-chunk.ts';
 
 /** An error as node:sqlite throws it, with SQLite's extended result code. */
 const sqliteError = (errcode: number) => Object.assign(new Error('from SQLite'), { errcode });

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { openDatabase, pragma } from '../../../lib/embedded/sqlite/database.ts';
-import { APPLICATION_ID, FORMAT_VERSION } from '../../../lib/embedded/sqlite/schema.ts';
-import { encodeChunk } from '../../../lib/format/chunk.ts';
-import { encodeRunRefs } from '../../../lib/format/run-refs.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { openDatabase, pragma } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { APPLICATION_ID, FORMAT_VERSION } from '../../../lib/stores/embedded/sqlite/schema.ts';
+import { encodeChunk } from '../../../lib/stores/format/chunk.ts';
+import { encodeRunRefs } from '../../../lib/stores/format/run-refs.ts';
 import { at, batchOf, batchOfSize } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

@@ -1,8 +1,8 @@
 /** Monitoring and lists load only the entries that they show. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { StreamTable } from '../../../lib/embedded/streams/stream-table.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { StreamTable } from '../../../lib/stores/embedded/streams/stream-table.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { createApi } from '../../support/api.ts';
 import { idOf, streamName } from '../../support/batches.ts';
 

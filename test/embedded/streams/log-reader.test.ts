@@ -1,11 +1,11 @@
 /** Reads on a separate connection, which is notified of the writer's commits slightly later. */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { LatestCommit } from '../../../lib/embedded/read/latest-commit.ts';
-import { openDatabase, openReadOnly } from '../../../lib/embedded/sqlite/database.ts';
-import { createStorePorts } from '../../../lib/embedded/store-ports.ts';
-import { LogReader } from '../../../lib/embedded/streams/log-reader.ts';
-import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
+import { LatestCommit } from '../../../lib/stores/embedded/read/latest-commit.ts';
+import { openDatabase, openReadOnly } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { createStorePorts } from '../../../lib/stores/embedded/store-ports.ts';
+import { LogReader } from '../../../lib/stores/embedded/streams/log-reader.ts';
+import { createLogWriter } from '../../../lib/stores/embedded/writer/log-writer.ts';
 import { append, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';

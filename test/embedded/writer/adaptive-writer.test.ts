@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { openDatabase } from '../../../lib/embedded/sqlite/database.ts';
-import { AdaptiveWriter } from '../../../lib/embedded/writer/adaptive-writer.ts';
-import { createInlineWriter } from '../../../lib/embedded/writer/store-writer.ts';
+import { openDatabase } from '../../../lib/stores/embedded/sqlite/database.ts';
+import { AdaptiveWriter } from '../../../lib/stores/embedded/writer/adaptive-writer.ts';
+import { createInlineWriter } from '../../../lib/stores/embedded/writer/store-writer.ts';
 import { batchOf, idOf, publisherName, streamName } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 

@@ -6,7 +6,7 @@ import {
   packOutcomes,
   unpackCommit,
   unpackOutcomes,
-} from '../../../lib/embedded/writer/packed-commit.ts';
+} from '../../../lib/stores/embedded/writer/packed-commit.ts';
 import { batchOf, idOf, publisherName, streamName } from '../../support/batches.ts';
 
 describe('a commit sent between threads', () => {

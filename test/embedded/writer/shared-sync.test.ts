@@ -1,8 +1,8 @@
 /** Publishes and changes of groups share a transaction, but not their failures. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { createSharedSync } from '../../../lib/embedded/writer/shared-sync.ts';
 import { diskFullError, StoreError } from '../../../lib/ports/store-error.ts';
+import { createSharedSync } from '../../../lib/stores/embedded/writer/shared-sync.ts';
 import { batchOf } from '../../support/batches.ts';
 
 const RESULTS = {

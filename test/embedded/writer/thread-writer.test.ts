@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { startThreadWriter } from '../../../lib/embedded/writer/thread-writer.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { startThreadWriter } from '../../../lib/stores/embedded/writer/thread-writer.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { at, batchOf, idOf, publisherName, streamName } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { deserializeError, serializeError } from '../../../lib/embedded/writer/write-job.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { deserializeError, serializeError } from '../../../lib/stores/embedded/writer/write-job.ts';
 
 describe('an error sent between threads', () => {
   test('P7: keeps the kind, side effects and cause of a StoreError', () => {

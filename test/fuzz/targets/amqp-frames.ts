@@ -1,18 +1,18 @@
 /** Damaged AMQP input decodes or throws an AmqpError, however it is split. Valid content survives storage byte for byte. */
 import assert from 'node:assert/strict';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
-import { AmqpError } from '../../../lib/gateways/amqp/codec/amqp-error.ts';
-import { decodeTable, encodeTable } from '../../../lib/gateways/amqp/codec/field-table.ts';
+import { AmqpError } from '../../../lib/protocols/amqp/codec/amqp-error.ts';
+import { decodeTable, encodeTable } from '../../../lib/protocols/amqp/codec/field-table.ts';
 import {
   decodeContentHeader,
   decodeProperties,
   FRAME,
   FrameReader,
   FrameWriter,
-} from '../../../lib/gateways/amqp/codec/frames.ts';
-import { decodeMethod } from '../../../lib/gateways/amqp/codec/methods.ts';
-import { toMetadata, toOutgoing } from '../../../lib/gateways/amqp/message-mapping.ts';
-import { Writer } from '../../../lib/gateways/shared/writer.ts';
+} from '../../../lib/protocols/amqp/codec/frames.ts';
+import { decodeMethod } from '../../../lib/protocols/amqp/codec/methods.ts';
+import { toMetadata, toOutgoing } from '../../../lib/protocols/amqp/message-mapping.ts';
+import { Writer } from '../../../lib/protocols/sockets/writer.ts';
 import { BatchBuilder } from '../../../lib/services/publish/batch-builder.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';

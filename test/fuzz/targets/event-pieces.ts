@@ -1,6 +1,6 @@
 /** The client parses the same events however an event stream, valid or corrupted, is split. */
 import assert from 'node:assert/strict';
-import { EventParser } from '../../../lib/client/event-parser.ts';
+import { EventParser } from '../../../lib/client/read/event-parser.ts';
 import type { Chance } from '../chance.ts';
 import { mutateBytes, utf8Pieces } from '../mutate-bytes.ts';
 import { plainTarget } from '../run-rounds.ts';

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { generate, parser } from 'mqtt-packet';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
-import { encodePublish5, messageOf } from '../../../lib/gateways/mqtt/message-mapping.ts';
-import { PacketReader } from '../../../lib/gateways/mqtt/packets.ts';
-import { ProtocolError } from '../../../lib/gateways/mqtt/reasons.ts';
+import { encodePublish5, messageOf } from '../../../lib/protocols/mqtt/message-mapping.ts';
+import { PacketReader } from '../../../lib/protocols/mqtt/packets.ts';
+import { ProtocolError } from '../../../lib/protocols/mqtt/reasons.ts';
 import { fromWill, toWill } from '../../../lib/services/mqtt/messages.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
 import { mutateBytes } from '../mutate-bytes.ts';

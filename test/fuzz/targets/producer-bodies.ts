@@ -1,9 +1,9 @@
 /** The same objects give the same messages in every layout and encoding; damaged bodies are rejected or valid. */
 import assert from 'node:assert/strict';
 import { exactNumber } from '../../../lib/core/exact-number.ts';
-import { parsePublish } from '../../../lib/http/body/parse-publish.ts';
-import { ByteWriter } from '../../../lib/http/read/byte-writer.ts';
-import { writeMessageLines } from '../../../lib/http/read/message-json.ts';
+import { parsePublish } from '../../../lib/protocols/http/body/parse-publish.ts';
+import { ByteWriter } from '../../../lib/protocols/http/read/byte-writer.ts';
+import { writeMessageLines } from '../../../lib/protocols/http/read/message-json.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
 import { attempt } from '../attempt.ts';
 import { plainTarget } from '../run-rounds.ts';

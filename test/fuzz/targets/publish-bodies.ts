@@ -5,13 +5,16 @@
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { isJsonType } from '../../../lib/core/log/message.ts';
-import { parsePublish } from '../../../lib/http/body/parse-publish.ts';
-import { ByteWriter } from '../../../lib/http/read/byte-writer.ts';
-import { writeEventArray } from '../../../lib/http/read/event-json.ts';
-import { encodeEvent } from '../../../lib/http/read/event-stream.ts';
-import { toPieces } from '../../../lib/http/read/live-body.ts';
-import { writeMessageArray, writeMessageLines } from '../../../lib/http/read/message-json.ts';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
+import { parsePublish } from '../../../lib/protocols/http/body/parse-publish.ts';
+import { ByteWriter } from '../../../lib/protocols/http/read/byte-writer.ts';
+import { writeEventArray } from '../../../lib/protocols/http/read/event-json.ts';
+import { encodeEvent } from '../../../lib/protocols/http/read/event-stream.ts';
+import { toPieces } from '../../../lib/protocols/http/read/live-body.ts';
+import {
+  writeMessageArray,
+  writeMessageLines,
+} from '../../../lib/protocols/http/read/message-json.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
 import { decodeRecord, logicalBytes, type WireRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
-import { type ChunkContent, decodeChunk, encodeChunk } from '../../../lib/format/chunk.ts';
-import { CorruptChunk } from '../../../lib/format/corrupt-chunk.ts';
-import { decodeRunRefs, encodeRunRefs, type RunRefs } from '../../../lib/format/run-refs.ts';
+import { type ChunkContent, decodeChunk, encodeChunk } from '../../../lib/stores/format/chunk.ts';
+import { CorruptChunk } from '../../../lib/stores/format/corrupt-chunk.ts';
+import { decodeRunRefs, encodeRunRefs, type RunRefs } from '../../../lib/stores/format/run-refs.ts';
 import { Malformed, VarintReader } from '../../../lib/wire/varint.ts';
 import { attempt } from '../attempt.ts';
 import type { Chance } from '../chance.ts';

@@ -4,17 +4,17 @@
  */
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
-import { CorruptChunk } from '../../../lib/format/corrupt-chunk.ts';
+import { CorruptChunk } from '../../../lib/stores/format/corrupt-chunk.ts';
 import {
   decodeSegmentBlock,
   type SegmentChunk,
-} from '../../../lib/format/segments/segment-block.ts';
-import { SegmentBuilder } from '../../../lib/format/segments/segment-builder.ts';
+} from '../../../lib/stores/format/segments/segment-block.ts';
+import { SegmentBuilder } from '../../../lib/stores/format/segments/segment-builder.ts';
 import {
   decodeSegmentFooter,
   decodeSegmentIndex,
   SEGMENT_FOOTER_BYTES,
-} from '../../../lib/format/segments/segment-index.ts';
+} from '../../../lib/stores/format/segments/segment-index.ts';
 import { encodeRecords, recordBytes } from '../../../lib/wire/record.ts';
 import { Malformed, VarintReader } from '../../../lib/wire/varint.ts';
 import { attempt } from '../attempt.ts';

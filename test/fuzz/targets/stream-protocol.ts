@@ -1,15 +1,15 @@
 /** The stream protocol's frames, batches and messages decode or get a code, and what is stored obeys the log's rules. */
 import assert from 'node:assert/strict';
-import { Writer } from '../../../lib/gateways/shared/writer.ts';
-import { messagesOf, readEntry } from '../../../lib/gateways/stream/codec/entries.ts';
+import { Writer } from '../../../lib/protocols/sockets/writer.ts';
+import { messagesOf, readEntry } from '../../../lib/protocols/stream/codec/entries.ts';
 import {
   encodeFrame,
   FieldReader,
   FrameSplitter,
-} from '../../../lib/gateways/stream/codec/frames.ts';
-import { StreamError } from '../../../lib/gateways/stream/codec/protocol.ts';
-import { layoutOf, toRecord } from '../../../lib/gateways/stream/incoming-message.ts';
-import { writeMessage } from '../../../lib/gateways/stream/outgoing-message.ts';
+} from '../../../lib/protocols/stream/codec/frames.ts';
+import { StreamError } from '../../../lib/protocols/stream/codec/protocol.ts';
+import { layoutOf, toRecord } from '../../../lib/protocols/stream/incoming-message.ts';
+import { writeMessage } from '../../../lib/protocols/stream/outgoing-message.ts';
 import { BatchBuilder } from '../../../lib/services/publish/batch-builder.ts';
 import { parsePart, withHeaders } from '../../../lib/services/shared/record-headers.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';

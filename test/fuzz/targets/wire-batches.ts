@@ -1,7 +1,7 @@
 /** Mutated frames and records decode or throw `Malformed`, and all decoders agree on the messages. */
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
-import { parseBinaryBatch } from '../../../lib/http/body/binary-batch.ts';
+import { parseBinaryBatch } from '../../../lib/protocols/http/body/binary-batch.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
 import {
   decodeFrames,

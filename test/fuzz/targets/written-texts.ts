@@ -1,16 +1,19 @@
 /** Each user-written position, duration, time, name and query is either parsed or rejected. */
 import assert from 'node:assert/strict';
-import { formatDuration, parseDuration } from '../../../lib/core/log/duration.ts';
 import { parseAttribute } from '../../../lib/core/log/event-attribute.ts';
 import { parsePublisherName, parseStreamName } from '../../../lib/core/log/ids.ts';
-import { parseInstant } from '../../../lib/core/log/instant.ts';
 import { describePosition, parsePosition } from '../../../lib/core/log/position-syntax.ts';
-import { publishQuerySchema } from '../../../lib/http/body/publish-options.ts';
-import { parseEventId } from '../../../lib/http/read/event-stream.ts';
-import { negotiateFormat } from '../../../lib/http/read/read-format.ts';
-import { readSchema, startRequest } from '../../../lib/http/read/read-parameters.schemas.ts';
-import { listOptions, listQuery } from '../../../lib/http/shared/lists.ts';
-import { parseQuery } from '../../../lib/http/shared/query.ts';
+import { formatDuration, parseDuration } from '../../../lib/core/values/duration.ts';
+import { parseInstant } from '../../../lib/core/values/instant.ts';
+import { publishQuerySchema } from '../../../lib/protocols/http/body/publish-options.ts';
+import { parseEventId } from '../../../lib/protocols/http/read/event-stream.ts';
+import { negotiateFormat } from '../../../lib/protocols/http/read/read-format.ts';
+import {
+  readSchema,
+  startRequest,
+} from '../../../lib/protocols/http/read/read-parameters.schemas.ts';
+import { listOptions, listQuery } from '../../../lib/protocols/http/shared/lists.ts';
+import { parseQuery } from '../../../lib/protocols/http/shared/query.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
 import { parseTraceparent } from '../../../lib/wire/trace-context.ts';
 import { attempt } from '../attempt.ts';

@@ -1,8 +1,8 @@
 /** HTTP Basic: origins, the audit log, the fast path and the client. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import { parseAccessConfig } from '../../../lib/config/access-config.ts';
-import { createCrossOrigin } from '../../../lib/http/shared/cross-origin.ts';
+import { createCrossOrigin } from '../../../lib/protocols/http/shared/cross-origin.ts';
+import { parseAccessConfig } from '../../../lib/server/config/access-config.ts';
 import { createApi } from '../../support/api.ts';
 import { listen } from '../../support/http/listen.ts';
 import { bearer, TOKEN_SETTINGS } from '../../support/tokens.ts';

@@ -1,7 +1,7 @@
 /** Open work ends when its key is withdrawn or its user changes, without any other request. */
 import { writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { parseAccessConfig } from '../../../lib/config/access-config.ts';
+import { parseAccessConfig } from '../../../lib/server/config/access-config.ts';
 import { startBroker } from '../../amqp/broker.ts';
 import { createApi } from '../../support/api.ts';
 import { settle } from '../../support/manual-clock.ts';

@@ -1,8 +1,8 @@
 /** Tries every route in the table with no credentials, wrong scopes and the right scope, as a token and as a user. */
 import { writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
-import { ROUTES } from '../../../lib/http/app.ts';
-import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
+import { examplePath } from '../../../lib/protocols/http/openapi/curl-sample.ts';
 import { createApi } from '../../support/api.ts';
 import { describeAnswer } from '../../support/http/described-answer.ts';
 import { createExampleApi } from '../../support/http/example-api.ts';

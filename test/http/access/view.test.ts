@@ -1,8 +1,8 @@
 /** The permission `view`, with and without a key. */
 import { expect, test } from 'vitest';
-import { ROUTES } from '../../../lib/http/app.ts';
-import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
-import { READ_FORMATS } from '../../../lib/http/read/read-format.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
+import { examplePath } from '../../../lib/protocols/http/openapi/curl-sample.ts';
+import { READ_FORMATS } from '../../../lib/protocols/http/read/read-format.ts';
 import { runCli } from '../../support/cli.ts';
 import { createApiOn } from '../../support/faulty-api.ts';
 import { createExampleApi } from '../../support/http/example-api.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { parseBinaryBatch } from '../../../lib/http/body/binary-batch.ts';
+import { parseBinaryBatch } from '../../../lib/protocols/http/body/binary-batch.ts';
 import { BatchBuilder } from '../../../lib/services/publish/batch-builder.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
 import { encodeFrameHeader } from '../../../lib/wire/frame.ts';

@@ -1,6 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { hasEventHeaders, parseBinaryEvent } from '../../../lib/http/body/binary-event.ts';
-import type { PublishQuery } from '../../../lib/http/body/publish-options.ts';
+import {
+  hasEventHeaders,
+  parseBinaryEvent,
+} from '../../../lib/protocols/http/body/binary-event.ts';
+import type { PublishQuery } from '../../../lib/protocols/http/body/publish-options.ts';
 import { utf8 } from '../../support/publish/publish-formats.ts';
 import { type StoredRecord, storedRecords } from '../../support/stored-records.ts';
 

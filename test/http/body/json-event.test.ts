@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { parseJsonEvent, parseJsonEvents } from '../../../lib/http/body/json-event.ts';
+import { parseJsonEvent, parseJsonEvents } from '../../../lib/protocols/http/body/json-event.ts';
 import { utf8 } from '../../support/publish/publish-formats.ts';
 import { storedRecords } from '../../support/stored-records.ts';
 

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import {
   BUFFERED_BODY_BYTES_MAX,
   bufferResponse,
-} from '../../../lib/http/lambda/buffered-response.ts';
+} from '../../../lib/protocols/http/lambda/buffered-response.ts';
 
 const responseOf = (body: string | Uint8Array<ArrayBuffer> | null, init?: ResponseInit) =>
   bufferResponse({

@@ -1,7 +1,7 @@
 /** Converting a Lambda event back into the original request. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type HttpEvent, requestOf } from '../../../lib/http/lambda/http-event.ts';
+import { type HttpEvent, requestOf } from '../../../lib/protocols/http/lambda/http-event.ts';
 import { decodedPath } from '../../support/lambda/lambda-event.ts';
 
 const EVENT: HttpEvent = {

@@ -1,9 +1,15 @@
 /** The application behind Lambda, with a manual clock: when waits and streams end. */
 import { EventEmitter } from 'node:events';
 import { describe, expect } from 'vitest';
-import type { HttpEvent } from '../../../lib/http/lambda/http-event.ts';
-import { createLambdaApp, type LambdaContext } from '../../../lib/http/lambda/lambda-app.ts';
-import type { ResponseHead, ResponseStream } from '../../../lib/http/lambda/streamed-response.ts';
+import type { HttpEvent } from '../../../lib/protocols/http/lambda/http-event.ts';
+import {
+  createLambdaApp,
+  type LambdaContext,
+} from '../../../lib/protocols/http/lambda/lambda-app.ts';
+import type {
+  ResponseHead,
+  ResponseStream,
+} from '../../../lib/protocols/http/lambda/streamed-response.ts';
 import type { LocalApi } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { createBrokenApi } from '../../support/faulty-api.ts';

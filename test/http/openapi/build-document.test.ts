@@ -1,8 +1,8 @@
 /** The OpenAPI document is complete and consistent, and changes only deliberately. */
 import { expect, test } from 'vitest';
-import { ROUTES } from '../../../lib/http/app.ts';
-import { buildDocument } from '../../../lib/http/openapi/build-document.ts';
-import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
+import { buildDocument } from '../../../lib/protocols/http/openapi/build-document.ts';
+import { examplePath } from '../../../lib/protocols/http/openapi/curl-sample.ts';
 import { ERROR_CODES, type ErrorCode } from '../../../lib/wire/error-codes.ts';
 import { httpPage } from '../../docs/http-page.ts';
 import { describeAnswer } from '../../support/http/described-answer.ts';

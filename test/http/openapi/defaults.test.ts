@@ -1,9 +1,9 @@
 /** Sending every documented default must equal omitting them. Generated clients send those of a query. */
 import { expect, test } from 'vitest';
-import { ROUTES } from '../../../lib/http/app.ts';
-import { defaultOf } from '../../../lib/http/openapi/body-schema.ts';
-import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
-import { pathTemplate } from '../../../lib/http/openapi/parameters.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
+import { defaultOf } from '../../../lib/protocols/http/openapi/body-schema.ts';
+import { examplePath } from '../../../lib/protocols/http/openapi/curl-sample.ts';
+import { pathTemplate } from '../../../lib/protocols/http/openapi/parameters.ts';
 import { document } from '../../support/http/described-answer.ts';
 import { createExampleApi } from '../../support/http/example-api.ts';
 

@@ -1,10 +1,10 @@
 /** The document avoids the forms that make generated clients misbehave. `test:full` runs the generators themselves. */
 import { expect, test } from 'vitest';
 import { fieldsOf } from '../../../lib/console/editing/schema-fields.ts';
-import { ROUTES } from '../../../lib/http/app.ts';
-import type { JsonSchema } from '../../../lib/http/openapi/api-document.ts';
-import { buildDocument } from '../../../lib/http/openapi/build-document.ts';
-import { fieldTable } from '../../../lib/http/reference/tables.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
+import type { JsonSchema } from '../../../lib/protocols/http/openapi/api-document.ts';
+import { buildDocument } from '../../../lib/protocols/http/openapi/build-document.ts';
+import { fieldTable } from '../../../lib/protocols/http/reference/tables.ts';
 
 interface Located {
   readonly path: string;

@@ -1,9 +1,9 @@
 /** Which targets may be called. The resolver and the connector are injected, so only loopback is ever reached. */
 import { connect } from 'node:net';
 import { describe, expect, test, vi } from 'vitest';
-import { parsePushConfig } from '../../../lib/config/push-config.ts';
-import { parseConfig } from '../../../lib/config/server-config.ts';
-import { checkFunction } from '../../../lib/http/push/allowed-targets.ts';
+import { checkFunction } from '../../../lib/protocols/http/push/allowed-targets.ts';
+import { parsePushConfig } from '../../../lib/server/config/push-config.ts';
+import { parseConfig } from '../../../lib/server/config/server-config.ts';
 import { callerOf, callOf, endpoint, NEVER } from '../../support/push/calls.ts';
 
 const BLOCKED = { kind: 'unavailable', code: 'address_blocked' };

@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { reportedResult } from '../../../lib/http/push/failure-report.ts';
+import { reportedResult } from '../../../lib/protocols/http/push/failure-report.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { callerOf, callOf, endpoint, NEVER, SECRET, sendJson } from '../../support/push/calls.ts';
 

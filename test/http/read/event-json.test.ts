@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { ByteWriter } from '../../../lib/http/read/byte-writer.ts';
-import { writeEventArray } from '../../../lib/http/read/event-json.ts';
+import { ByteWriter } from '../../../lib/protocols/http/read/byte-writer.ts';
+import { writeEventArray } from '../../../lib/protocols/http/read/event-json.ts';
 import { encodeRecords, type WireRecord } from '../../../lib/wire/record.ts';
 import { at } from '../../support/batches.ts';
 import { utf8 } from '../../support/publish/publish-formats.ts';

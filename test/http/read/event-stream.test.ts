@@ -5,8 +5,8 @@ import {
   encodeErrorEvent,
   encodeEvent,
   parseEventId,
-} from '../../../lib/http/read/event-stream.ts';
-import { toPieces } from '../../../lib/http/read/live-body.ts';
+} from '../../../lib/protocols/http/read/event-stream.ts';
+import { toPieces } from '../../../lib/protocols/http/read/live-body.ts';
 import { at, batchOf } from '../../support/batches.ts';
 
 const progress = fc.record({

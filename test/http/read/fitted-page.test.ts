@@ -1,9 +1,9 @@
 /** Truncating pages to the size limit of a buffered response. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { fitPage } from '../../../lib/http/read/fitted-page.ts';
-import type { PageResponseOptions } from '../../../lib/http/read/page-response.ts';
-import { pageResponseBytes } from '../../../lib/http/read/page-response.ts';
+import { fitPage } from '../../../lib/protocols/http/read/fitted-page.ts';
+import type { PageResponseOptions } from '../../../lib/protocols/http/read/page-response.ts';
+import { pageResponseBytes } from '../../../lib/protocols/http/read/page-response.ts';
 import type { MessagePage } from '../../../lib/services/read/read-messages.ts';
 import { at, batchOf, idOf, streamName } from '../../support/batches.ts';
 

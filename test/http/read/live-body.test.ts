@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { writeLive } from '../../../lib/http/read/live-body.ts';
+import { writeLive } from '../../../lib/protocols/http/read/live-body.ts';
 
 /** Serves one live body, and returns everything that a raw client receives after the headers. */
 async function served(run, { version = '1.1', whilePaused = async () => {} } = {}) {

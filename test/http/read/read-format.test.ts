@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { negotiateFormat } from '../../../lib/http/read/read-format.ts';
+import { negotiateFormat } from '../../../lib/protocols/http/read/read-format.ts';
 
 test.each([
   [null, 'json'],

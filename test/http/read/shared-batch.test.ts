@@ -1,6 +1,10 @@
 import { expect, test } from 'vitest';
-import { toPieces } from '../../../lib/http/read/live-body.ts';
-import { batchEvent, bodyLines, messageLines } from '../../../lib/http/read/shared-batch.ts';
+import { toPieces } from '../../../lib/protocols/http/read/live-body.ts';
+import {
+  batchEvent,
+  bodyLines,
+  messageLines,
+} from '../../../lib/protocols/http/read/shared-batch.ts';
 import { at, batchOf } from '../../support/batches.ts';
 
 function batch(text) {

@@ -1,10 +1,10 @@
 /** The reference page is rendered from the OpenAPI document, whose text cannot inject markup. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { ROUTES } from '../../../lib/http/app.ts';
-import { buildDocument } from '../../../lib/http/openapi/build-document.ts';
-import { html } from '../../../lib/http/reference/html.ts';
-import { renderReference } from '../../../lib/http/reference/reference-page.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
+import { buildDocument } from '../../../lib/protocols/http/openapi/build-document.ts';
+import { html } from '../../../lib/protocols/http/reference/html.ts';
+import { renderReference } from '../../../lib/protocols/http/reference/reference-page.ts';
 
 const document = buildDocument(ROUTES);
 const ORIGIN = 'http://varve.example:80';

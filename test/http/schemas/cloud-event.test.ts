@@ -1,8 +1,8 @@
 /** The CloudEvent schema accepts exactly the events that a publish accepts. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { parsePublish } from '../../../lib/http/body/parse-publish.ts';
-import { cloudEvent } from '../../../lib/http/schemas/cloud-event.ts';
+import { parsePublish } from '../../../lib/protocols/http/body/parse-publish.ts';
+import { cloudEvent } from '../../../lib/protocols/http/schemas/cloud-event.ts';
 
 const some = <Value>(...values: readonly Value[]) => fc.constantFrom(...values);
 const text = fc.oneof(

@@ -1,8 +1,8 @@
 /** The message schema only documents, so it must accept exactly the messages that a publish accepts. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { parsePublish } from '../../../lib/http/body/parse-publish.ts';
-import { publishMessage } from '../../../lib/http/schemas/message.ts';
+import { parsePublish } from '../../../lib/protocols/http/body/parse-publish.ts';
+import { publishMessage } from '../../../lib/protocols/http/schemas/message.ts';
 
 const some = <Value>(...values: readonly Value[]) => fc.constantFrom(...values);
 /** Valid characters and lone surrogates. */

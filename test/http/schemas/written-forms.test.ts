@@ -2,27 +2,27 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parseFilter, parseMatch } from '../../../lib/core/filter/parse-filter.ts';
-import { parseDuration } from '../../../lib/core/log/duration.ts';
 import { parseConsumerName, parseStreamName } from '../../../lib/core/log/ids.ts';
-import { parseInstant } from '../../../lib/core/log/instant.ts';
 import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import { parsePosition } from '../../../lib/core/log/position-syntax.ts';
+import { parseDuration } from '../../../lib/core/values/duration.ts';
+import { parseInstant } from '../../../lib/core/values/instant.ts';
 import {
   FILTER_FORMS,
   FILTER_TEXT_FORMS,
   MATCH_FORM,
-} from '../../../lib/http/schemas/filter-forms.ts';
+} from '../../../lib/protocols/http/schemas/filter-forms.ts';
 import {
   boundedText,
   CONSUMER_NAME_FORM,
   NAME_FORM,
-} from '../../../lib/http/schemas/log-values.ts';
+} from '../../../lib/protocols/http/schemas/log-values.ts';
 import {
   DURATION_FORM,
   INSTANT_FORMS,
   POSITION_FORMS,
-} from '../../../lib/http/schemas/position-forms.ts';
-import { streamSettings } from '../../../lib/http/streams/stream.schemas.ts';
+} from '../../../lib/protocols/http/schemas/position-forms.ts';
+import { streamSettings } from '../../../lib/protocols/http/streams/stream.schemas.ts';
 
 const matching = (pattern: string) => fc.stringMatching(new RegExp(pattern));
 const patterns = (forms: readonly object[]) =>

@@ -1,9 +1,9 @@
 /** Idempotency keys through each adapter: the server's fast and general paths, Lambda and a browser. */
 import { expect, onTestFinished, test } from 'vitest';
-import { prepareMessage } from '../../../lib/client/outgoing-message.ts';
-import { encodeBatch } from '../../../lib/client/publish-batch.ts';
-import { createLambdaApp } from '../../../lib/http/lambda/lambda-app.ts';
-import { createRecognizer } from '../../../lib/http/server/fast-request.ts';
+import { prepareMessage } from '../../../lib/client/publish/outgoing-message.ts';
+import { encodeBatch } from '../../../lib/client/publish/publish-batch.ts';
+import { createLambdaApp } from '../../../lib/protocols/http/lambda/lambda-app.ts';
+import { createRecognizer } from '../../../lib/protocols/http/server/fast-request.ts';
 import { encodeFrameHeader, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
 import { createApi } from '../../support/api.ts';
 import { listen } from '../../support/http/listen.ts';

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
 import { REQUEST_BYTES_MAX } from '../../../lib/core/log/limits.ts';
-import { readBody } from '../../../lib/http/body/read-body.ts';
-import { createBodyBudget, FREE_BYTES_MAX } from '../../../lib/http/shared/body-budget.ts';
+import { readBody } from '../../../lib/protocols/http/body/read-body.ts';
+import {
+  createBodyBudget,
+  FREE_BYTES_MAX,
+} from '../../../lib/protocols/http/shared/body-budget.ts';
 import { settle } from '../../support/manual-clock.ts';
 
 const LARGE = FREE_BYTES_MAX + 1;

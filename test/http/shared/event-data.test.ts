@@ -4,7 +4,7 @@ import {
   type DataForm,
   impliedForm,
   isJsonData,
-} from '../../../lib/http/shared/event-data.ts';
+} from '../../../lib/protocols/http/shared/event-data.ts';
 
 const utf8 = (text: string) => new TextEncoder().encode(text);
 const BYTES = Uint8Array.of(0x7b, 0xff);

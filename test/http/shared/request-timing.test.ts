@@ -1,6 +1,6 @@
 /** `Server-Timing` for sequential, concurrent and in-flight store calls. */
 import { expect, test } from 'vitest';
-import { RequestTiming } from '../../../lib/http/shared/request-timing.ts';
+import { RequestTiming } from '../../../lib/protocols/http/shared/request-timing.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 
 const clockAt0 = () => createManualClock(0);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createTurns } from '../../../lib/http/shared/turns.ts';
+import { createTurns } from '../../../lib/protocols/http/shared/turns.ts';
 
 const loop = () => new Promise((resolve) => setImmediate(resolve));
 

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { expect, test } from 'vitest';
 import { READ_BYTES_MAX } from '../../../lib/core/log/limits.ts';
-import { createUnsentResponses } from '../../../lib/http/shared/unsent-responses.ts';
+import { createUnsentResponses } from '../../../lib/protocols/http/shared/unsent-responses.ts';
 
 const SMALL = 64 * 1024;
 

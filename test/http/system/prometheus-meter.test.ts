@@ -1,6 +1,6 @@
 /** The text that Prometheus scrapes, byte for byte. */
 import { expect, test } from 'vitest';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { parseExposition } from '../../support/http/exposition.ts';
 
 function filledMeter(order: 'first' | 'last') {

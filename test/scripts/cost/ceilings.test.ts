@@ -1,13 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import {
-  CEILINGS,
-  ceilingWarnings,
-  DELAYED_CEILINGS,
-} from '../../../lib/programs/cost/ceilings.ts';
-import { warningReport } from '../../../lib/programs/cost/report.ts';
-import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+import { CEILINGS, ceilingWarnings, DELAYED_CEILINGS } from '../../../lib/cli/cost/ceilings.ts';
+import { warningReport } from '../../../lib/cli/cost/report.ts';
+import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
 
 const GUIDE = readFileSync('docs/capacity.md', 'utf8');
 const PAGE = readFileSync('docs/reference/ceilings.md', 'utf8');

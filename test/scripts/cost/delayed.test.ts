@@ -5,11 +5,11 @@ import {
   capacityWarnings,
   ceilingWarnings,
   DELAYED_CEILINGS,
-} from '../../../lib/programs/cost/ceilings.ts';
-import { delayedUnits, releasedWorkload } from '../../../lib/programs/cost/delayed-usage.ts';
-import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
-import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
-import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+} from '../../../lib/cli/cost/ceilings.ts';
+import { delayedUnits, releasedWorkload } from '../../../lib/cli/cost/delayed-usage.ts';
+import { varveBill } from '../../../lib/cli/cost/varve-bill.ts';
+import { SECONDS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
+import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
 
 function workloadAt(rate: number, flags: object = {}) {
   const singles = { delayed: true, size: '256', batch: '1', readers: '0', publishers: '0' };

@@ -1,8 +1,8 @@
 /** The calculated bill against the store calls that the fleet model counts. */
 import { expect, test } from 'vitest';
-import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
-import { volumeOf } from '../../../lib/programs/cost/volume.ts';
-import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+import { varveBill } from '../../../lib/cli/cost/varve-bill.ts';
+import { volumeOf } from '../../../lib/cli/cost/volume.ts';
+import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
 import { priceEvents } from '../../bench/simulated-aws/event-rows.ts';
 import { measureLive } from '../../bench/simulated-aws/live-load.ts';
 import { measureReminders } from '../../bench/simulated-aws/reminder-load.ts';

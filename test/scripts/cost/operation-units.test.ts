@@ -4,7 +4,7 @@ import {
   OPERATION_UNITS,
   publishWriteUnits,
   sumUnits,
-} from '../../../lib/programs/cost/operation-units.ts';
+} from '../../../lib/cli/cost/operation-units.ts';
 import { filesBelow } from '../../tidy/source-files.ts';
 
 test('every operation in the table has a cost budget test', () => {

@@ -1,8 +1,8 @@
 /** The bills of other providers, checked against explicit calculations. */
 import { describe, expect, test } from 'vitest';
-import { kinesisOnDemand, peerBills } from '../../../lib/programs/cost/peer-bills.ts';
-import { volumeOf } from '../../../lib/programs/cost/volume.ts';
-import type { Workload } from '../../../lib/programs/cost/workload.ts';
+import { kinesisOnDemand, peerBills } from '../../../lib/cli/cost/peer-bills.ts';
+import { volumeOf } from '../../../lib/cli/cost/volume.ts';
+import type { Workload } from '../../../lib/cli/cost/workload.ts';
 import { tracked } from './workloads.ts';
 
 /** 1024 messages of 1 KiB a second: 1 MiB/s, 2566.4 GiB a month, read by three. */

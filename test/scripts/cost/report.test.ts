@@ -1,12 +1,12 @@
 /** The output of `varve cost`. */
 import { expect, test } from 'vitest';
-import { formatUsd } from '../../../lib/programs/cost/format-number.ts';
-import { peerBills } from '../../../lib/programs/cost/peer-bills.ts';
-import { costReport } from '../../../lib/programs/cost/report.ts';
-import { kinesisBreakEven } from '../../../lib/programs/cost/shortcomings.ts';
-import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
-import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
-import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+import { formatUsd } from '../../../lib/cli/cost/format-number.ts';
+import { peerBills } from '../../../lib/cli/cost/peer-bills.ts';
+import { costReport } from '../../../lib/cli/cost/report.ts';
+import { kinesisBreakEven } from '../../../lib/cli/cost/shortcomings.ts';
+import { varveBill } from '../../../lib/cli/cost/varve-bill.ts';
+import { SECONDS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
+import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
 import { tracked } from './workloads.ts';
 
 /** Collapses whitespace, so that line wrapping does not matter. */

@@ -1,10 +1,10 @@
 /** Retries, quiet queues and `work()` loops in the estimate. */
 import { expect, test } from 'vitest';
-import { costReport } from '../../../lib/programs/cost/report.ts';
-import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
-import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
-import { workerPolls } from '../../../lib/programs/cost/worker-polls.ts';
-import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+import { costReport } from '../../../lib/cli/cost/report.ts';
+import { varveBill } from '../../../lib/cli/cost/varve-bill.ts';
+import { SECONDS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
+import { workerPolls } from '../../../lib/cli/cost/worker-polls.ts';
+import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
 import { APPLICATIONS, priceApplication } from '../../bench/simulated-aws/application-rows.ts';
 import { fullTest } from '../../support/full-test.ts';
 

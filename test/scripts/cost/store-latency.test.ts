@@ -1,6 +1,6 @@
 /** The latency distributions used by the simulation and the cost model. */
 import { expect, test } from 'vitest';
-import { deviationOf, meanMs, STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
+import { deviationOf, meanMs, STORE_LATENCY } from '../../../lib/cli/cost/store-latency.ts';
 
 test.each(Object.entries(STORE_LATENCY))(
   '%s has its median and its 99th percentile',

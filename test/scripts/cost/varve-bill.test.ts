@@ -1,12 +1,12 @@
 /** Varve's bill, checked against explicit calculations. */
 import { expect, test } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../../lib/config/stage-settings.ts';
-import { FLAG_DEFAULTS } from '../../../lib/programs/cost/flag-defaults.ts';
-import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
-import { pushUsage } from '../../../lib/programs/cost/push-usage.ts';
-import { monthlyUnits, STAGE, varveBill } from '../../../lib/programs/cost/varve-bill.ts';
-import { SECONDS_PER_MONTH, volumeOf } from '../../../lib/programs/cost/volume.ts';
-import { parseWorkload } from '../../../lib/programs/cost/workload.ts';
+import { FLAG_DEFAULTS } from '../../../lib/cli/cost/flag-defaults.ts';
+import { OPERATION_UNITS } from '../../../lib/cli/cost/operation-units.ts';
+import { pushUsage } from '../../../lib/cli/cost/push-usage.ts';
+import { monthlyUnits, STAGE, varveBill } from '../../../lib/cli/cost/varve-bill.ts';
+import { SECONDS_PER_MONTH, volumeOf } from '../../../lib/cli/cost/volume.ts';
+import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
+import { DEFAULT_SETTINGS } from '../../../lib/deploy/stage-settings.ts';
 import { readSource } from '../../tidy/source-files.ts';
 import { tracked } from './workloads.ts';
 

@@ -1,8 +1,8 @@
 /** Parsing and validating the flags of `varve cost`. */
 import { expect, test } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../../lib/config/stage-settings.ts';
-import { FLAG_DEFAULTS } from '../../../lib/programs/cost/flag-defaults.ts';
-import { type Flags, parseWorkload } from '../../../lib/programs/cost/workload.ts';
+import { FLAG_DEFAULTS } from '../../../lib/cli/cost/flag-defaults.ts';
+import { type Flags, parseWorkload } from '../../../lib/cli/cost/workload.ts';
+import { DEFAULT_SETTINGS } from '../../../lib/deploy/stage-settings.ts';
 
 test('the default workload is a hundred messages a second in batches of a hundred', () => {
   expect(parseWorkload({})).toEqual({

@@ -1,5 +1,5 @@
 /** Workloads whose bills can be checked by hand. */
-import type { Workload } from '../../../lib/programs/cost/workload.ts';
+import type { Workload } from '../../../lib/cli/cost/workload.ts';
 
 /** A hundred publishes a second on one stream, and three readers that poll as often. */
 export function tracked(batch: number): Workload {

@@ -3,8 +3,8 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { UnsecuredJWT } from 'jose';
 import { expect, test, vi } from 'vitest';
-import { openVerifier, parseAccessConfig } from '../../../lib/config/access-config.ts';
 import { parseSecretJson } from '../../../lib/core/access/users.ts';
+import { openVerifier, parseAccessConfig } from '../../../lib/server/config/access-config.ts';
 import { TokenVerifier } from '../../../lib/services/access/token-verifier.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { createKey, KEY, sign, TOKEN_SETTINGS } from '../../support/tokens.ts';

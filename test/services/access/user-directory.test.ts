@@ -1,8 +1,8 @@
 /** Password checks, their cache and their limits, without a protocol. */
 import { expect, test, vi } from 'vitest';
 import { parseUsers } from '../../../lib/core/access/users.ts';
-import { generateSecret, matchesHash, matchesSecret } from '../../../lib/process/password-hash.ts';
 import { UserDirectory } from '../../../lib/services/access/user-directory.ts';
+import { generateSecret, matchesHash, matchesSecret } from '../../../lib/system/password-hash.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { cheapHash, PASSWORD, usersText } from '../../support/users.ts';
 

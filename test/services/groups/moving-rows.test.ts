@@ -2,9 +2,6 @@
 
 import { expect, test } from 'vitest';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { receiveClaim } from '../../../lib/services/groups/receive/receive-claim.ts';
@@ -12,6 +9,9 @@ import { settleClaim } from '../../../lib/services/groups/settle-claim.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
 

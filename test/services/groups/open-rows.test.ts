@@ -1,9 +1,9 @@
 /** One process's cache of open rows, with another process on the same table (PROTOCOL R15). */
 import { expect, test } from 'vitest';
-import type { Table } from '../../../lib/aws/shared/table.ts';
 import { PARKED_PAGE } from '../../../lib/core/groups/parked-page.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { OpenRows } from '../../../lib/services/groups/open-rows.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 import { createStream, STREAM } from '../../contract/contract-steps.ts';
 import { createGroupSteps } from '../../contract/groups/group-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';

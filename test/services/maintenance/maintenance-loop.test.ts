@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { runMaintenanceLoop } from '../../../lib/services/maintenance/maintenance-loop.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
 import { idOf } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 

@@ -1,10 +1,10 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { openMemory } from '../../../lib/embedded/embedded-store.ts';
 import type { Append, LogStore } from '../../../lib/ports/log-store.ts';
 import { diskFullError } from '../../../lib/ports/store-error.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
 import { createAppendQueue } from '../../../lib/services/publish/append-queue.ts';
+import { openMemory } from '../../../lib/stores/embedded/embedded-store.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { append } from '../../contract/contract-steps.ts';
 import { batchOfSize, idOf, streamName } from '../../support/batches.ts';
 import { settle } from '../../support/manual-clock.ts';

@@ -1,13 +1,13 @@
 /** Runners in functions, each of which stops claiming after a time and invokes its successor. */
 import { expect, test } from 'vitest';
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { runInvocation, startDueRunners } from '../../../lib/services/push/start-runners.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { interceptTable } from '../../simulation/scenarios/intercept.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { corruptError } from '../../../lib/ports/store-error.ts';
 import { reportTargets } from '../../../lib/services/push/report-targets.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { DONE, FAILED, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 
 async function report({ api: { components } }) {

@@ -1,11 +1,11 @@
 /** Streams that share invocations of the push function, on the fleet model. */
 import { expect, test } from 'vitest';
-import { InvokeRefused, retryInvoke } from '../../../lib/aws/shared/retry-invoke.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { queueReference } from '../../../lib/services/groups/load-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
+import { InvokeRefused, retryInvoke } from '../../../lib/stores/aws/shared/retry-invoke.ts';
 import { pushedStreams } from '../../bench/simulated-aws/account-rows.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { setFunction } from '../../bench/simulated-aws/push-rows.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { openMemory } from '../../../lib/embedded/embedded-store.ts';
 import type { LogStore } from '../../../lib/ports/log-store.ts';
 import { LostMessages, StoreError } from '../../../lib/ports/store-error.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
 import { type PageRequest, readPage } from '../../../lib/services/read/read-page.ts';
+import { openMemory } from '../../../lib/stores/embedded/embedded-store.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import {
   append,
   bodiesOf,

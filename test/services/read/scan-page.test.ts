@@ -1,10 +1,10 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { openMemory } from '../../../lib/embedded/embedded-store.ts';
 import type { ChunkRange, LogStore } from '../../../lib/ports/log-store.ts';
 import { LostMessages, StoreError } from '../../../lib/ports/store-error.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
 import type { PageRequest } from '../../../lib/services/read/read-page.ts';
 import { createScan, readMatchingPage } from '../../../lib/services/read/scan-page.ts';
+import { openMemory } from '../../../lib/stores/embedded/embedded-store.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';
 import {
   append,

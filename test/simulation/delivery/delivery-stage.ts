@@ -1,14 +1,14 @@
 /** A cluster that runs the real services for queues, groups and dead letters, with a ledger for each queue or group. */
 
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { isCorrupt } from '../../../lib/ports/store-error.ts';
 import type { Telemetry } from '../../../lib/ports/telemetry.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import type { Components } from '../../../lib/services/components.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { type GroupReference, loadGroup } from '../../../lib/services/groups/load-group.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { CALM } from '../faults.ts';
 import { Cluster, type ClusterOptions, type Heard } from '../scenarios/cluster.ts';
 import { runOut } from '../scenarios/run-out.ts';

@@ -1,10 +1,11 @@
 /** Where each unfinished message of a queue or group is, according to the decided state of the table. */
-import { decodeHot } from '../../../lib/aws/groups/hot-item.ts';
-import { decodeRowItem } from '../../../lib/aws/groups/row-item.ts';
+
 import { plannedRuns } from '../../../lib/core/dead-letters/outbox.ts';
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
 import type { Claim, GroupState } from '../../../lib/core/groups/group-state.ts';
 import { offsetsOf, runOf } from '../../../lib/core/groups/offset-runs.ts';
+import { decodeHot } from '../../../lib/stores/aws/groups/hot-item.ts';
+import { decodeRowItem } from '../../../lib/stores/aws/groups/row-item.ts';
 import { demand } from '../oracle/violation.ts';
 import type { ItemChange } from '../stored-items.ts';
 

@@ -1,7 +1,8 @@
 /** Delayed messages pass damaged queues, and reach each of them once after its repair (SPEC L15). */
-import { exchangeKey, tailKey } from '../../../lib/aws/shared/table-key.ts';
+
 import { corruptError } from '../../../lib/ports/store-error.ts';
 import { releaseDue } from '../../../lib/services/delayed/release-due.ts';
+import { exchangeKey, tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { declareFanOut, delayWide, storedTexts } from '../../support/exchanges/fan-out.ts';
 import { demand } from '../oracle/violation.ts';
 import { createInstance, DeliveryStage } from './delivery-stage.ts';

@@ -1,10 +1,11 @@
 /** Runs of a retry beside workers that fail the same messages again (PROTOCOL R47). */
-import { decodeRowItem } from '../../../lib/aws/groups/row-item.ts';
+
 import { offsetsOf } from '../../../lib/core/groups/offset-runs.ts';
 import type { RetryCursor } from '../../../lib/core/groups/plan-retry.ts';
 import { retryWaiting } from '../../../lib/services/groups/retry-waiting.ts';
 import { settleClaim } from '../../../lib/services/groups/settle-claim.ts';
 import { QUEUE_REJECTIONS, settleInQueue } from '../../../lib/services/queues/consume-queue.ts';
+import { decodeRowItem } from '../../../lib/stores/aws/groups/row-item.ts';
 import { demand } from '../oracle/violation.ts';
 import type { Scenario, Work } from '../scenarios/scenario.ts';
 import { hold, send, work } from './clients.ts';

@@ -1,6 +1,5 @@
 /** Tenants that share a queue, a group or the group of a super stream, and the workers that fail their jobs. */
-import { timeText } from '../../../lib/aws/maintenance/due-work.ts';
-import { DUE_INDEX } from '../../../lib/aws/shared/table-key.ts';
+
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { KEY_RETRIES_FROM } from '../../../lib/core/groups/delivery-row.ts';
 import type { Rejection } from '../../../lib/core/groups/fail-delivery.ts';
@@ -15,6 +14,8 @@ import { retryWaiting } from '../../../lib/services/groups/retry-waiting.ts';
 import { settleClaim } from '../../../lib/services/groups/settle-claim.ts';
 import { receiveFromQueue, settleInQueue } from '../../../lib/services/queues/consume-queue.ts';
 import { changeQueue } from '../../../lib/services/queues/manage-queue.ts';
+import { timeText } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { DUE_INDEX } from '../../../lib/stores/aws/shared/table-key.ts';
 import type { Chance } from '../chance.ts';
 import { send } from './clients.ts';
 import type { DeliveryStage, Instance, Subject } from './delivery-stage.ts';

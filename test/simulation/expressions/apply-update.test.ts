@@ -1,7 +1,7 @@
 /** Properties of update expressions. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 import { KEY, KEY_ATTRIBUTES, L, N } from './expression-case.ts';
 import { planWrite } from './plan-write.ts';
 

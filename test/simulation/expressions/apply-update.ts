@@ -2,7 +2,7 @@
  * Applies an update expression. Right-hand sides and list indexes refer to the old item, so the order of the actions
  * does not matter.
  */
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 import { hasMember } from './attribute-order.ts';
 import {
   comparePaths,

@@ -1,5 +1,5 @@
 /** Types, equality and ordering of attribute values. Values of different types are neither equal nor ordered. */
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 
 export type AttributeType = 'S' | 'N' | 'B' | 'BS' | 'L' | 'M';
 

@@ -1,5 +1,5 @@
 /** Resolves a request's aliases and placeholders, and rejects unused ones. */
-import type { Attribute, Expression } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Expression } from '../../../lib/stores/aws/shared/table.ts';
 import { isReserved } from './reserved-words.ts';
 import { storedForm } from './stored-form.ts';
 import { ValidationException } from './validation-exception.ts';

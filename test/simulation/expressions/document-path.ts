@@ -1,5 +1,5 @@
 /** Parses, resolves and compares document paths such as `#p.#q[1]`. */
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 import type { Bindings } from './bindings.ts';
 import type { Tokens } from './tokens.ts';
 import { ValidationException } from './validation-exception.ts';

@@ -1,7 +1,7 @@
 /** Properties and limits of condition expressions. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Attribute } from '../../../lib/aws/shared/table.ts';
+import type { Attribute } from '../../../lib/stores/aws/shared/table.ts';
 import { compareText } from './attribute-order.ts';
 import { KEY, KEY_ATTRIBUTES, N, S } from './expression-case.ts';
 import { planWrite } from './plan-write.ts';

@@ -2,7 +2,7 @@
  * Evaluates a condition. A comparison with a missing attribute or across types is false, so `<>` and its negation are
  * true.
  */
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 import { compareValues, hasMember, isEqual } from './attribute-order.ts';
 import type { Comparator, Condition, Operand } from './condition.ts';
 import { valueAt } from './document-path.ts';

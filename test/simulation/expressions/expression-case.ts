@@ -4,7 +4,7 @@ import type {
   Expression,
   Item,
   TransactionStep,
-} from '../../../lib/aws/shared/table.ts';
+} from '../../../lib/stores/aws/shared/table.ts';
 
 export interface ExpressionCase extends Expression {
   readonly name: string;

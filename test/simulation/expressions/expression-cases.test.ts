@@ -1,6 +1,6 @@
 /** Runs the expression cases against the evaluator. */
 import { describe, expect, test } from 'vitest';
-import type { Item } from '../../../lib/aws/shared/table.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
 import { CONDITION_CASES } from './condition-cases.ts';
 import { DELIVERY_CASES } from './delivery-cases.ts';
 import { type ExpressionCase, KEY_ATTRIBUTES, stepOf } from './expression-case.ts';

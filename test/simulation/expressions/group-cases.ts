@@ -1,5 +1,8 @@
 /** Expression cases for the store's group writes: claims, settlements, members, seeks and rows. */
-import { groupUpdate } from '../../../lib/aws/groups/group-update.ts';
+
+import { changedState, type GroupChange } from '../../../lib/core/groups/group-change.ts';
+import { type GroupState, newGroupState } from '../../../lib/core/groups/group-state.ts';
+import { groupUpdate } from '../../../lib/stores/aws/groups/group-update.ts';
 import {
   claimPath,
   claimValue,
@@ -8,10 +11,8 @@ import {
   memberValue,
   settledPath,
   settledValue,
-} from '../../../lib/aws/groups/hot-item.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
-import { changedState, type GroupChange } from '../../../lib/core/groups/group-change.ts';
-import { type GroupState, newGroupState } from '../../../lib/core/groups/group-state.ts';
+} from '../../../lib/stores/aws/groups/hot-item.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
 import { at } from '../../support/batches.ts';
 import {
   claimOf,

@@ -1,5 +1,5 @@
 /** Expressions that DynamoDB rejects as invalid. Emulators accept several of them. */
-import type { Item } from '../../../lib/aws/shared/table.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
 import { BS, type ExpressionCase, invalid, L, M, N, S } from './expression-case.ts';
 
 const ITEM: Item = {

@@ -1,6 +1,6 @@
 /** The expected sizes were measured by padding items until they cost one more capacity unit. */
 import { expect, test } from 'vitest';
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 import { L, M, N, S } from './expression-case.ts';
 import { itemBytes } from './item-size.ts';
 

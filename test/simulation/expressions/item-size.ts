@@ -1,5 +1,5 @@
 /** Computes item sizes by DynamoDB's published rules, for billing and the 400 KB limit. */
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 
 /** The overhead of a list or map, and of each of its elements. */
 const CONTAINER_BYTES = 3;

@@ -1,5 +1,5 @@
 /** Each of the log's expressions, once with a true and once with a false condition. */
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 import { B, BS, L, M, N, S } from './expression-case.ts';
 import type { ProtocolCase } from './protocol-case.ts';
 

@@ -1,5 +1,5 @@
 /** Parses the right-hand side of an assignment: an operand, a sum or a difference. */
-import type { Attribute } from '../../../lib/aws/shared/table.ts';
+import type { Attribute } from '../../../lib/stores/aws/shared/table.ts';
 import { typeOf } from './attribute-order.ts';
 import { parsePath } from './document-path.ts';
 import type { Source } from './parse-operand.ts';

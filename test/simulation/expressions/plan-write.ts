@@ -1,5 +1,10 @@
 /** Computes the result of one write without applying it. Throws ValidationException for an invalid request. */
-import type { Expression, Item, ItemKey, TransactionStep } from '../../../lib/aws/shared/table.ts';
+import type {
+  Expression,
+  Item,
+  ItemKey,
+  TransactionStep,
+} from '../../../lib/stores/aws/shared/table.ts';
 import { applyUpdate } from './apply-update.ts';
 import { createBindings } from './bindings.ts';
 import { holds } from './evaluate-condition.ts';

@@ -1,5 +1,5 @@
 /** A protocol expression, with one item for which its condition holds and one for which it fails. */
-import type { Item } from '../../../lib/aws/shared/table.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
 import { type ExpressionCase, leaves, REFUSED } from './expression-case.ts';
 
 export interface ProtocolCase

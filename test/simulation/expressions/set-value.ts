@@ -1,5 +1,5 @@
 /** Evaluates the right-hand side of an assignment against the old item. */
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 import { type DocumentPath, valueAt } from './document-path.ts';
 import { storedNumber } from './stored-form.ts';
 import type { SetOperand, SetValue } from './update.ts';

@@ -1,5 +1,5 @@
 /** Copies and validates values for storage, and normalises numbers and sets so that equal values look equal. */
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 import { ValidationException } from './validation-exception.ts';
 
 const DIGITS_MAX = 38;

@@ -1,5 +1,5 @@
 /** Test cases for update expressions. */
-import type { Item } from '../../../lib/aws/shared/table.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
 import { B, BS, type ExpressionCase, L, leaves, M, N, REFUSED, S } from './expression-case.ts';
 
 const ITEM: Item = {

@@ -1,5 +1,5 @@
 /** The syntax tree of an update expression. */
-import type { Attribute } from '../../../lib/aws/shared/table.ts';
+import type { Attribute } from '../../../lib/stores/aws/shared/table.ts';
 import type { DocumentPath } from './document-path.ts';
 
 export type SetOperand =

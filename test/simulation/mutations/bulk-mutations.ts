@@ -1,13 +1,13 @@
 /** Breaks bulks, their ranges in a plan, and the cutoff (PROTOCOL R12b, R12d, R12e). */
 import type { Mutation } from './mutation.ts';
 
-const BULK = 'lib/aws/delayed/bulk-item.ts';
-const CANCEL = 'lib/aws/delayed/cancel-delayed.ts';
-const CHOOSE = 'lib/aws/delayed/choose-plan.ts';
-const CUTOFF = 'lib/aws/delayed/cutoff-item.ts';
-const EXECUTE = 'lib/aws/delayed/execute-plan.ts';
-const LIST = 'lib/aws/delayed/list-due.ts';
-const SHARD = 'lib/aws/delayed/shard-item.ts';
+const BULK = 'lib/stores/aws/delayed/bulk-item.ts';
+const CANCEL = 'lib/stores/aws/delayed/cancel-delayed.ts';
+const CHOOSE = 'lib/stores/aws/delayed/choose-plan.ts';
+const CUTOFF = 'lib/stores/aws/delayed/cutoff-item.ts';
+const EXECUTE = 'lib/stores/aws/delayed/execute-plan.ts';
+const LIST = 'lib/stores/aws/delayed/list-due.ts';
+const SHARD = 'lib/stores/aws/delayed/shard-item.ts';
 
 export const BULK_MUTATIONS: readonly Mutation[] = [
   {
@@ -104,7 +104,7 @@ export const BULK_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/delayed/remove-from-bulks.ts',
+        file: 'lib/stores/aws/delayed/remove-from-bulks.ts',
         find: 'return await removeReleased(context, keys.slice(middle), removal);',
         replace: 'return;',
       },
@@ -137,7 +137,7 @@ export const BULK_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/restore/repair-table.ts',
+        file: 'lib/stores/aws/restore/repair-table.ts',
         find: 'yield* repairBulks(',
         replace: 'repairBulks(',
       },

@@ -1,9 +1,9 @@
 /** Breaks the steps that continue from saved progress (PROTOCOL R44, R45). */
 import type { Mutation } from './mutation.ts';
 
-const PASS = 'lib/aws/collection/collection-pass.ts';
-const SCAN = 'lib/aws/collection/scan-index.ts';
-const CHUNKS = 'lib/aws/collection/unneeded-chunks.ts';
+const PASS = 'lib/stores/aws/collection/collection-pass.ts';
+const SCAN = 'lib/stores/aws/collection/scan-index.ts';
+const CHUNKS = 'lib/stores/aws/collection/unneeded-chunks.ts';
 
 export const COLLECTION_MUTATIONS: readonly Mutation[] = [
   {
@@ -82,7 +82,7 @@ export const COLLECTION_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/segments/saved-progress.ts',
+        file: 'lib/stores/aws/segments/saved-progress.ts',
         find: 'restores?.at(-1)?.at ?? 0',
         replace: '0',
       },
@@ -95,7 +95,7 @@ export const COLLECTION_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/segments/seal-segments.ts',
+        file: 'lib/stores/aws/segments/seal-segments.ts',
         find: 'saved?.first === first ? saved : undefined',
         replace: 'saved && { ...saved, first }',
       },
@@ -108,7 +108,7 @@ export const COLLECTION_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/segments/seal-segments.ts',
+        file: 'lib/stores/aws/segments/seal-segments.ts',
         find: '? saved : undefined',
         replace: '? { ...saved, bytes: 0 } : undefined',
       },

@@ -1,7 +1,7 @@
 /** Breaks each clause of the commit condition (PROTOCOL R0, R1, R9, R11). */
 import { always, type Mutation } from './mutation.ts';
 
-const UPDATE = 'lib/aws/publish/commit-update.ts';
+const UPDATE = 'lib/stores/aws/publish/commit-update.ts';
 
 export const COMMIT_MUTATIONS: readonly Mutation[] = [
   {
@@ -109,7 +109,7 @@ export const COMMIT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/publish/commit-object.ts',
+        file: 'lib/stores/aws/publish/commit-object.ts',
         find: 'await context.objects.put(',
         replace: 'void context.objects.put(',
       },
@@ -122,7 +122,7 @@ export const COMMIT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/publish/commit-object.ts',
+        file: 'lib/stores/aws/publish/commit-object.ts',
         find: ' && isSameContent(plan, commit.plan)',
         replace: '',
       },

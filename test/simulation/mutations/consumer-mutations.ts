@@ -1,10 +1,10 @@
 /** Breaks the storage, counting and eviction of consumer offsets (PROTOCOL R16). */
 import { always, type Mutation } from './mutation.ts';
 
-const SAVE = 'lib/aws/consumers/save-offset.ts';
-const ITEM = 'lib/aws/consumers/consumer-item.ts';
-const COUNTER = 'lib/aws/consumers/consumer-counter.ts';
-const KEEP = 'lib/aws/consumers/evict-consumers.ts';
+const SAVE = 'lib/stores/aws/consumers/save-offset.ts';
+const ITEM = 'lib/stores/aws/consumers/consumer-item.ts';
+const COUNTER = 'lib/stores/aws/consumers/consumer-counter.ts';
+const KEEP = 'lib/stores/aws/consumers/evict-consumers.ts';
 
 export const CONSUMER_MUTATIONS: readonly Mutation[] = [
   {
@@ -113,7 +113,7 @@ export const CONSUMER_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/maintenance/sweep-streams.ts',
+        file: 'lib/stores/aws/maintenance/sweep-streams.ts',
         find: '    consumerPartition(id),\n    publisherNameKey',
         replace: '    publisherNameKey',
       },

@@ -40,7 +40,9 @@ export const CRASH_MUTATIONS: readonly Mutation[] = [
     name: 'isolation-flag-unread',
     what: 'gives a message of another partition to a member that holds an isolated one',
     scenario: 'crashing-partitions',
-    patches: [{ file: 'lib/aws/groups/hot-item.ts', find: "numberOf(item, 'iu')", replace: '0' }],
+    patches: [
+      { file: 'lib/stores/aws/groups/hot-item.ts', find: "numberOf(item, 'iu')", replace: '0' },
+    ],
   },
   {
     name: 'isolated-beside-partition',

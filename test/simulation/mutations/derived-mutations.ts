@@ -2,7 +2,7 @@
 import type { Patch } from '../patches.ts';
 import type { Mutation } from './mutation.ts';
 
-const WRITER = 'lib/aws/publish/derive-bundle.ts';
+const WRITER = 'lib/stores/aws/publish/derive-bundle.ts';
 
 function mutation(name: string, what: string, ...patches: readonly Patch[]): Mutation {
   return { name, what, scenario: 'deriving', seedsMax: 300, patches };
@@ -15,12 +15,12 @@ export const DERIVED_MUTATIONS: readonly Mutation[] = [
     replace: 'loaded.flat().reverse()',
   }),
   mutation('derived-required', 'takes a missing derived bundle for lost messages', {
-    file: 'lib/aws/read/chunk-reader.ts',
+    file: 'lib/stores/aws/read/chunk-reader.ts',
     find: 'matchesRef(chunks, ref)) ? loaded : undefined',
     replace: 'matchesRef(chunks, ref)) ? loaded : request.refs.map((ref) => [ref, undefined])',
   }),
   mutation('derived-kept', 'does not collect derived bundles', {
-    file: 'lib/aws/collection/list-objects.ts',
+    file: 'lib/stores/aws/collection/list-objects.ts',
     find: 'unneededChunks(step, passed)',
     replace: 'unneededChunks(step, passed.filter(({ bundled }) => !bundled))',
   }),

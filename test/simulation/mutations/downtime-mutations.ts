@@ -15,7 +15,7 @@ export const DOWNTIME_MUTATIONS: readonly Mutation[] = [
     replace: 'false ? endOfDisuse(',
   }),
   mutation('downtime-ends-hold', 'counts a stop towards the inactivity of a group', {
-    file: 'lib/aws/groups/list-groups.ts',
+    file: 'lib/stores/aws/groups/list-groups.ts',
     find: 'endOfDisuse(known, sinceMs, inactiveAfterMs)',
     replace: 'sinceMs + inactiveAfterMs',
   }),
@@ -42,13 +42,13 @@ export const DOWNTIME_MUTATIONS: readonly Mutation[] = [
     'downtime-overwritten',
     'overwrites the downtime that another process has just recorded',
     {
-      file: 'lib/aws/maintenance/uptime-item.ts',
+      file: 'lib/stores/aws/maintenance/uptime-item.ts',
       find: "'#x = :read'",
       replace: "'#x >= :read'",
     },
   ),
   mutation('downtime-never-ends', 'does not record that maintenance has run', {
-    file: 'lib/aws/maintenance/aws-maintenance.ts',
+    file: 'lib/stores/aws/maintenance/aws-maintenance.ts',
     find: 'await context.uptime.record();',
     replace: ';',
   }),

@@ -1,11 +1,11 @@
 /** Breaks the writing, reading, packing and collection of drafts (PROTOCOL R38). */
 import type { Mutation } from './mutation.ts';
 
-const DRAFT = 'lib/aws/segments/draft-segment.ts';
-const LIST = 'lib/aws/segments/draft-list.ts';
-const PACK = 'lib/aws/segments/pack-segment.ts';
-const BUILD = 'lib/aws/segments/build-piece.ts';
-const READ = 'lib/aws/read/draft-reader.ts';
+const DRAFT = 'lib/stores/aws/segments/draft-segment.ts';
+const LIST = 'lib/stores/aws/segments/draft-list.ts';
+const PACK = 'lib/stores/aws/segments/pack-segment.ts';
+const BUILD = 'lib/stores/aws/segments/build-piece.ts';
+const READ = 'lib/stores/aws/read/draft-reader.ts';
 
 function mutation(name, what, [file, find, replace, scenario = 'drafting']): Mutation {
   return { name, what, scenario, seedsMax: 1_000, patches: [{ file, find, replace }] };

@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 const DROPS = 'lib/core/groups/plan-drops.ts';
 const FORWARD = 'lib/services/dead-letters/forward-dead.ts';
 const HOLD = 'lib/core/groups/retention-hold.ts';
-const HOLDERS = 'lib/aws/groups/lowest-held.ts';
+const HOLDERS = 'lib/stores/aws/groups/lowest-held.ts';
 
 export const DROP_MUTATIONS: readonly Mutation[] = [
   {
@@ -60,7 +60,7 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/groups/group-update.ts',
+        file: 'lib/stores/aws/groups/group-update.ts',
         find: `builder.condition(\`\${HOT.version} = `,
         replace: `if (!structure.outbox || structure.usedMs) builder.condition(\`\${HOT.version} = `,
       },
@@ -192,7 +192,7 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
     seedsMax: 2_000,
     patches: [
       {
-        file: 'lib/aws/groups/due-lease.ts',
+        file: 'lib/stores/aws/groups/due-lease.ts',
         find: 'await putLease(context, { ...lease, dueMs });',
         replace:
           'await deleteLease(context.table, lease); await putLease(context, { ...lease, dueMs });',

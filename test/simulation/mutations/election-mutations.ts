@@ -32,7 +32,7 @@ export const ELECTION_MUTATIONS: readonly Mutation[] = [
   ofElections(
     'election-overwritten',
     'writes an election whoever has changed it',
-    always('lib/aws/small-items/aws-small-items.ts', '#g = :read'),
+    always('lib/stores/aws/small-items/aws-small-items.ts', '#g = :read'),
   ),
   ofElections('suspended-holder-delivers', 'delivers after a suspension until its timers run', {
     file: ELECTIONS,

@@ -3,7 +3,7 @@ import type { Patch } from '../patches.ts';
 import type { Mutation } from './mutation.ts';
 
 const CORE = 'lib/core/log/expiry.ts';
-const EXPIRE = 'lib/aws/expiry/expire-streams.ts';
+const EXPIRE = 'lib/stores/aws/expiry/expire-streams.ts';
 
 function mutation(name: string, what: string, patch: Patch): Mutation {
   return { name, what, scenario: 'race-idling', seedsMax: 1_000, patches: [patch] };
@@ -36,7 +36,7 @@ export const EXPIRY_MUTATIONS: readonly Mutation[] = [
     replace: '#b >= :binds',
   }),
   mutation('expiry-accepts-orphan', 'acknowledges a delayed message for a deleted stream', {
-    file: 'lib/aws/expiry/record-activity.ts',
+    file: 'lib/stores/aws/expiry/record-activity.ts',
     find: ".kind === 'done'",
     replace: '.kind !== undefined',
   }),

@@ -76,7 +76,9 @@ export const FAIR_MUTATIONS: readonly Mutation[] = [
     what: 'keeps the rows of lines below the target of a seek',
     scenario: 'fair-group',
     seedsMax: 500,
-    patches: [{ file: 'lib/aws/groups/seek-rows.ts', find: '|| isLineRow(row)', replace: '' }],
+    patches: [
+      { file: 'lib/stores/aws/groups/seek-rows.ts', find: '|| isLineRow(row)', replace: '' },
+    ],
   },
   {
     name: 'turns-end-early',

@@ -18,7 +18,7 @@ export const FAN_OUT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 300,
     patches: [
       {
-        file: 'lib/aws/delayed/shard-item.ts',
+        file: 'lib/stores/aws/delayed/shard-item.ts',
         find: "...(item['f'] && decodeFanOut(item['f'])),",
         replace: '',
       },
@@ -31,7 +31,7 @@ export const FAN_OUT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 300,
     patches: [
       {
-        file: 'lib/aws/delayed/shard-item.ts',
+        file: 'lib/stores/aws/delayed/shard-item.ts',
         find: `\${SHARD.seq} = :read AND`,
         replace: `\${SHARD.seq} >= :read AND`,
       },
@@ -70,7 +70,7 @@ export const FAN_OUT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 300,
     patches: [
       {
-        file: 'lib/aws/delayed/release-batch.ts',
+        file: 'lib/stores/aws/delayed/release-batch.ts',
         find: "[{ ...update, kind: 'update' } as const, ...timerPuts(timers, ulid)];",
         replace: "timerPuts(timers, ulid); await table.update(update, 'versioned');",
       },
@@ -83,7 +83,7 @@ export const FAN_OUT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 300,
     patches: [
       {
-        file: 'lib/aws/delayed/release-batch.ts',
+        file: 'lib/stores/aws/delayed/release-batch.ts',
         find: 'one !== damaged && !isAccepted(one)',
         replace: 'one !== damaged',
       },
@@ -96,7 +96,7 @@ export const FAN_OUT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 300,
     patches: [
       {
-        file: 'lib/aws/delayed/release-batch.ts',
+        file: 'lib/stores/aws/delayed/release-batch.ts',
         find: 'one !== damaged && !isAccepted(one)',
         replace: "one.kind !== 'damaged' && !isAccepted(one)",
       },

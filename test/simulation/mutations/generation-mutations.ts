@@ -1,9 +1,9 @@
 /** Breaks the generations of resources, and the removal of their markers (PROTOCOL R33). */
 import { always, type Mutation } from './mutation.ts';
 
-const GENERATIONS = 'lib/aws/shared/generations.ts';
-const SWEEP = 'lib/aws/maintenance/sweep-markers.ts';
-const EXCHANGES = 'lib/aws/exchanges/aws-exchanges.ts';
+const GENERATIONS = 'lib/stores/aws/shared/generations.ts';
+const SWEEP = 'lib/stores/aws/maintenance/sweep-markers.ts';
+const EXCHANGES = 'lib/stores/aws/exchanges/aws-exchanges.ts';
 
 function mutation(name, what, ...patches): Mutation {
   return { name, what, scenario: 'undoing', seedsMax: 1_000, patches };
@@ -59,7 +59,7 @@ export const GENERATION_MUTATIONS: readonly Mutation[] = [
     'deletion-without-marker',
     'deletes a stream outside its generation',
     patch(
-      'lib/aws/streams/create-stream.ts',
+      'lib/stores/aws/streams/create-stream.ts',
       'deleteWithTombstone(fenced,',
       'deleteWithTombstone(context,',
     ),
@@ -68,7 +68,7 @@ export const GENERATION_MUTATIONS: readonly Mutation[] = [
     'creation-without-marker',
     'creates a stream outside its generation',
     patch(
-      'lib/aws/streams/create-stream.ts',
+      'lib/stores/aws/streams/create-stream.ts',
       'await table.transact(',
       'await context.table.transact(',
     ),

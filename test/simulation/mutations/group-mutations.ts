@@ -1,13 +1,13 @@
 /** Breaks group updates, seeks and the retention of unconsumed messages (PROTOCOL R15, T8). */
 import type { Mutation } from './mutation.ts';
 
-const UPDATE = 'lib/aws/groups/group-update.ts';
-const CHANGE = 'lib/aws/groups/change-group.ts';
-const ROW = 'lib/aws/groups/row-item.ts';
-const SEEK = 'lib/aws/groups/seek-group.ts';
-const SEEK_ROWS = 'lib/aws/groups/seek-rows.ts';
-const STEP = 'lib/aws/groups/group-step.ts';
-const RETAIN = 'lib/aws/segments/retain-stream.ts';
+const UPDATE = 'lib/stores/aws/groups/group-update.ts';
+const CHANGE = 'lib/stores/aws/groups/change-group.ts';
+const ROW = 'lib/stores/aws/groups/row-item.ts';
+const SEEK = 'lib/stores/aws/groups/seek-group.ts';
+const SEEK_ROWS = 'lib/stores/aws/groups/seek-rows.ts';
+const STEP = 'lib/stores/aws/groups/group-step.ts';
+const RETAIN = 'lib/stores/aws/segments/retain-stream.ts';
 const RECEIVE = 'lib/core/groups/plan-receive.ts';
 const SETTLE = 'lib/core/groups/plan-settlement.ts';
 
@@ -126,7 +126,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
         replace: '',
       },
       {
-        file: 'lib/aws/groups/group-cache.ts',
+        file: 'lib/stores/aws/groups/group-cache.ts',
         find: 'await endSeek(this.#context, hot);',
         replace: 'return { entry, state: hot.state };',
       },

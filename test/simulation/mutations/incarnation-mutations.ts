@@ -1,9 +1,9 @@
 /** Breaks stream deletion, creation and settings updates (PROTOCOL R10, R11). */
 import { always, type Mutation } from './mutation.ts';
 
-const CREATE = 'lib/aws/streams/create-stream.ts';
-const CATALOG = 'lib/aws/streams/aws-catalog.ts';
-const LOADER = 'lib/aws/streams/stream-loader.ts';
+const CREATE = 'lib/stores/aws/streams/create-stream.ts';
+const CATALOG = 'lib/stores/aws/streams/aws-catalog.ts';
+const LOADER = 'lib/stores/aws/streams/stream-loader.ts';
 const TRANSACTION = '  const result = await deleteWithTombstone(';
 
 export const INCARNATION_MUTATIONS: readonly Mutation[] = [
@@ -62,7 +62,7 @@ ${TRANSACTION}`,
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/maintenance/sweep-streams.ts',
+        file: 'lib/stores/aws/maintenance/sweep-streams.ts',
         find: 'const TOMBSTONE_TTL_MS = 7 * 86_400_000;',
         replace: 'const TOMBSTONE_TTL_MS = 0;',
       },

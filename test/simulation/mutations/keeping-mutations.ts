@@ -1,8 +1,8 @@
 /** Breaks segment maintenance and its rescheduling (PROTOCOL R14). */
 import type { Mutation } from './mutation.ts';
 
-const KEEP = 'lib/aws/segments/maintain-segments.ts';
-const PACK = 'lib/aws/segments/pack-segments.ts';
+const KEEP = 'lib/stores/aws/segments/maintain-segments.ts';
+const PACK = 'lib/stores/aws/segments/pack-segments.ts';
 
 export const KEEPING_MUTATIONS: readonly Mutation[] = [
   {

@@ -1,10 +1,10 @@
 /** Breaks the writing, reading and collection of key indexes (PROTOCOL R40). */
 import type { Mutation } from './mutation.ts';
 
-const INDEX = 'lib/aws/segments/index-keys.ts';
-const LIST = 'lib/aws/segments/key-index-list.ts';
-const BUILD = 'lib/aws/segments/build-key-index.ts';
-const READ = 'lib/aws/read/read-key.ts';
+const INDEX = 'lib/stores/aws/segments/index-keys.ts';
+const LIST = 'lib/stores/aws/segments/key-index-list.ts';
+const BUILD = 'lib/stores/aws/segments/build-key-index.ts';
+const READ = 'lib/stores/aws/read/read-key.ts';
 
 function mutation(name, what, [file, find, replace, scenario = 'indexing']): Mutation {
   return { name, what, scenario, seedsMax: 1_000, patches: [{ file, find, replace }] };
@@ -62,7 +62,7 @@ export const KEY_INDEX_MUTATIONS: readonly Mutation[] = [
     'indexes',
   ]),
   mutation('index-for-ever', 'keeps the task although nothing is left to index', [
-    'lib/aws/maintenance/perform-task.ts',
+    'lib/stores/aws/maintenance/perform-task.ts',
     'await indexKeys(context, stream);',
     "await putDue(context, { kind: 'keys', streamId: stream.tail.streamId, dueMs: context.clock.nowMs() + 60_000 });",
     'indexing-tasks',

@@ -1,10 +1,10 @@
 /** Gives up on messages whose object is missing, although nobody has accepted their loss (SPEC FD40, Q40, L14). */
 import type { Mutation } from './mutation.ts';
 
-const BODIES = 'lib/aws/delayed/missing-bodies.ts';
+const BODIES = 'lib/stores/aws/delayed/missing-bodies.ts';
 
 const MISSING_AS_LOST = {
-  file: 'lib/aws/read/read-chunks.ts',
+  file: 'lib/stores/aws/read/read-chunks.ts',
   find: 'throw missingError(context, stream.name, read.object);',
   replace: 'throw lostMessages(context, range, { first: read.object.base, end: read.object.end });',
 };
@@ -38,7 +38,7 @@ export const MISSING_MUTATIONS: readonly Mutation[] = [
     seedsMax: 100,
     patches: [
       {
-        file: 'lib/aws/delayed/choose-plan.ts',
+        file: 'lib/stores/aws/delayed/choose-plan.ts',
         find: 'await postponeAwaited(context, awaited, { shard, nowMs });',
         replace: '',
       },

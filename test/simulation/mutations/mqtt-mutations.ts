@@ -2,7 +2,7 @@
 import { always, type Mutation } from './mutation.ts';
 
 const SESSIONS = 'lib/services/mqtt/owned-sessions.ts';
-const ITEMS = 'lib/aws/small-items/aws-small-items.ts';
+const ITEMS = 'lib/stores/aws/small-items/aws-small-items.ts';
 const QUEUE = 'lib/services/mqtt/session-queue.ts';
 const OUTBOX = 'lib/services/mqtt/outbox.ts';
 const GROUP_QUEUE = 'lib/services/mqtt/group-queue.ts';

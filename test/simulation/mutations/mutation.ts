@@ -23,7 +23,7 @@ export function always(file: string, clause: string, quote = ''): Patch {
 
 /** Writes the steps of a commit for which `condition` holds one by one, after its transaction. */
 export function afterTransaction(condition: string): readonly Patch[] {
-  const file = 'lib/aws/publish/commit-transaction.ts';
+  const file = 'lib/stores/aws/publish/commit-transaction.ts';
   const isLate = `(({ step, claim }) => ${condition})`;
   return [
     {

@@ -1,12 +1,12 @@
 /** Breaks packing, the cleanup after it, and reads of packed segments (PROTOCOL R4, R5, R7, R8). */
 import { always, type Mutation } from './mutation.ts';
 
-const PACK = 'lib/aws/segments/pack-segment.ts';
-const REMOVE = 'lib/aws/segments/remove-packed.ts';
-const COLLECT = 'lib/aws/segments/collect-objects.ts';
-const PIECES = 'lib/aws/collection/unneeded-pieces.ts';
-const SOURCE = 'lib/aws/read/find-source.ts';
-const READ = 'lib/aws/read/read-chunks.ts';
+const PACK = 'lib/stores/aws/segments/pack-segment.ts';
+const REMOVE = 'lib/stores/aws/segments/remove-packed.ts';
+const COLLECT = 'lib/stores/aws/segments/collect-objects.ts';
+const PIECES = 'lib/stores/aws/collection/unneeded-pieces.ts';
+const SOURCE = 'lib/stores/aws/read/find-source.ts';
+const READ = 'lib/stores/aws/read/read-chunks.ts';
 
 const MAY_GO = 'const mayGo = packedMs !== undefined && packedMs <= agedMs && end <= tail.base;';
 

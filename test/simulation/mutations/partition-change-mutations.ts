@@ -3,7 +3,7 @@ import type { Patch } from '../patches.ts';
 import { always, type Mutation } from './mutation.ts';
 
 const CHANGE = 'lib/services/super-streams/change-super-stream.ts';
-const RECORD = 'lib/aws/super-streams/change-record.ts';
+const RECORD = 'lib/stores/aws/super-streams/change-record.ts';
 
 function mutation(name: string, what: string, patch: Patch): Mutation {
   return { name, what, scenario: 'patching-partitions', seedsMax: 1_000, patches: [patch] };

@@ -1,9 +1,9 @@
 /** Breaks the atomic creation and deletion of super streams and their partitions (PROTOCOL R19). */
 import type { Mutation } from './mutation.ts';
 
-const CREATE = 'lib/aws/super-streams/create-super-stream.ts';
-const REMOVE = 'lib/aws/super-streams/remove-super-stream.ts';
-const KNOWN = 'lib/aws/super-streams/super-stream-cache.ts';
+const CREATE = 'lib/stores/aws/super-streams/create-super-stream.ts';
+const REMOVE = 'lib/stores/aws/super-streams/remove-super-stream.ts';
+const KNOWN = 'lib/stores/aws/super-streams/super-stream-cache.ts';
 const ANY_STATE = '(#i = :id AND #g = :state) OR attribute_exists(#k)';
 
 export const PARTITION_MUTATIONS: readonly Mutation[] = [
@@ -27,7 +27,7 @@ export const PARTITION_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/super-streams/super-stream-item.ts',
+        file: 'lib/stores/aws/super-streams/super-stream-item.ts',
         find: 'const held = inState(entry, from);',
         replace: `const held = { ...inState(entry, from), condition: '${ANY_STATE}' };`,
       },

@@ -1,7 +1,7 @@
 /** Breaks the eviction of publishers from the tail (PROTOCOL R9). */
 import { always, type Mutation } from './mutation.ts';
 
-const SIDE = 'lib/aws/publish/publisher-side.ts';
+const SIDE = 'lib/stores/aws/publish/publisher-side.ts';
 
 export const PUBLISHER_MUTATIONS: readonly Mutation[] = [
   {

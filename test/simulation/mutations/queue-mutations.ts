@@ -8,7 +8,7 @@ const PLAN_INDEX = 'lib/core/queues/plan-index.ts';
 const FORWARD = 'lib/services/dead-letters/forward-dead.ts';
 const SEND = 'lib/services/dead-letters/send-copies.ts';
 const REDRIVE = 'lib/services/dead-letters/redrive-queue.ts';
-const UPDATE = 'lib/aws/groups/group-update.ts';
+const UPDATE = 'lib/stores/aws/groups/group-update.ts';
 
 export const QUEUE_MUTATIONS: readonly Mutation[] = [
   {
@@ -114,7 +114,7 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/publish/commit-update.ts',
+        file: 'lib/stores/aws/publish/commit-update.ts',
         find: 'plan.parts.flatMap(({ append }) => append.capacity ?? [])',
         replace: '[]',
       },

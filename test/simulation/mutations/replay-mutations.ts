@@ -2,8 +2,8 @@
 import type { Patch } from '../patches.ts';
 import type { Mutation } from './mutation.ts';
 
-const CHUNKS = 'lib/aws/read/chunk-reader.ts';
-const AHEAD = 'lib/aws/read/read-ahead.ts';
+const CHUNKS = 'lib/stores/aws/read/chunk-reader.ts';
+const AHEAD = 'lib/stores/aws/read/read-ahead.ts';
 
 function mutation(name: string, what: string, ...patches: readonly Patch[]): Mutation {
   return { name, what, scenario: 'replaying', seedsMax: 300, patches };

@@ -8,7 +8,7 @@ function mutation(name: string, what: string, patch: Omit<Patch, 'file'>): Mutat
 }
 
 function replacing(name: string, what: string, patch: Patch): Mutation {
-  const patches = [{ ...patch, file: `lib/aws/restore/${patch.file}` }];
+  const patches = [{ ...patch, file: `lib/stores/aws/restore/${patch.file}` }];
   return { name, what, scenario: 'replacing', seedsMax: 1_000, patches };
 }
 

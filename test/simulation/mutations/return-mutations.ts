@@ -2,7 +2,7 @@
 import type { Mutation } from './mutation.ts';
 
 const RETURN = 'lib/services/dead-letters/return-to-group.ts';
-const CHANGE = 'lib/aws/groups/change-group.ts';
+const CHANGE = 'lib/stores/aws/groups/change-group.ts';
 
 export const RETURN_MUTATIONS: readonly Mutation[] = [
   {
@@ -39,7 +39,7 @@ export const RETURN_MUTATIONS: readonly Mutation[] = [
     seedsMax: 2_000,
     patches: [
       {
-        file: 'lib/aws/shared/transaction-visibility.ts',
+        file: 'lib/stores/aws/shared/transaction-visibility.ts',
         find: 'withEntry(second, entry)',
         replace: "{ ...second, kind: 'update' }",
       },

@@ -1,10 +1,10 @@
 /** Breaks bindings, the exchange cache and routing records (PROTOCOL R13, R18). */
 import { afterTransaction, always, type Mutation } from './mutation.ts';
 
-const KNOWN = 'lib/aws/exchanges/exchange-cache.ts';
-const BIND = 'lib/aws/exchanges/bind-exchange.ts';
-const RECORD = 'lib/aws/exchanges/record-item.ts';
-const EXCHANGES = 'lib/aws/exchanges/aws-exchanges.ts';
+const KNOWN = 'lib/stores/aws/exchanges/exchange-cache.ts';
+const BIND = 'lib/stores/aws/exchanges/bind-exchange.ts';
+const RECORD = 'lib/stores/aws/exchanges/record-item.ts';
+const EXCHANGES = 'lib/stores/aws/exchanges/aws-exchanges.ts';
 
 export const ROUTING_MUTATIONS: readonly Mutation[] = [
   {
@@ -148,7 +148,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
     seedsMax: 100,
     patches: [
       {
-        file: 'lib/aws/maintenance/sweep-streams.ts',
+        file: 'lib/stores/aws/maintenance/sweep-streams.ts',
         find: '    bindingPartition(id),\n    recordPartition(id),',
         replace: '    recordPartition(id),',
       },
@@ -161,7 +161,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
     seedsMax: 50,
     patches: [
       {
-        file: 'lib/aws/exchanges/prune-bindings.ts',
+        file: 'lib/stores/aws/exchanges/prune-bindings.ts',
         find: "condition: '#i = :gone'",
         replace: "condition: '(#i = :gone OR attribute_exists(#k))'",
       },

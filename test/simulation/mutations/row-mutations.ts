@@ -3,7 +3,7 @@ import type { Mutation } from './mutation.ts';
 
 const LOOK = 'test/simulation/scenarios/group.ts';
 const OPEN_ROWS = 'lib/services/groups/open-rows.ts';
-const UPDATE = 'lib/aws/groups/group-update.ts';
+const UPDATE = 'lib/stores/aws/groups/group-update.ts';
 const ROWS = "{ kind: 'open', from: 0, limit: 1_000 }";
 
 export const ROW_MUTATIONS: readonly Mutation[] = [

@@ -1,7 +1,7 @@
 /** Breaks the protocol of schedules (PROTOCOL R32). */
 import { always, type Mutation } from './mutation.ts';
 
-const file = 'lib/aws/schedules/aws-schedules.ts';
+const file = 'lib/stores/aws/schedules/aws-schedules.ts';
 
 export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
   {

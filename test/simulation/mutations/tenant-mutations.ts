@@ -5,7 +5,7 @@ const PLAN = 'lib/core/fairness/plan-key-retries.ts';
 const KEYS = 'lib/core/fairness/retry-keys.ts';
 const PAGE = 'lib/core/groups/parked-page.ts';
 const POSTPONING = 'lib/core/fairness/plan-postponing.ts';
-const UPDATE = 'lib/aws/groups/group-update.ts';
+const UPDATE = 'lib/stores/aws/groups/group-update.ts';
 
 export const TENANT_MUTATIONS: readonly Mutation[] = [
   {

@@ -1,7 +1,7 @@
 /** Breaks the upgrade of a table's layout (PROTOCOL R27). */
 import type { Mutation } from './mutation.ts';
 
-const LAYOUT = 'lib/aws/shared/table-layout.ts';
+const LAYOUT = 'lib/stores/aws/shared/table-layout.ts';
 const common = { scenario: 'upgrading', seedsMax: 1_000 };
 const change = (find: string, replace: string, file = LAYOUT) => [{ file, find, replace }];
 

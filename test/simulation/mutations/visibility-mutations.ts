@@ -9,12 +9,12 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/segments/remove-dropped.ts',
+        file: 'lib/stores/aws/segments/remove-dropped.ts',
         find: 'loadAnchor(context, ',
         replace: 'context.table.get(',
       },
       {
-        file: 'lib/aws/segments/remove-dropped.ts',
+        file: 'lib/stores/aws/segments/remove-dropped.ts',
         find: 'candidate <= first ?',
         replace: 'true ?',
       },
@@ -27,17 +27,17 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/segments/seal-segments.ts',
+        file: 'lib/stores/aws/segments/seal-segments.ts',
         find: 'loadAnchor(context, ',
         replace: 'context.table.get(',
       },
       {
-        file: 'lib/aws/segments/pack-segments.ts',
+        file: 'lib/stores/aws/segments/pack-segments.ts',
         find: 'loadAnchor(context, ',
         replace: 'context.table.get(',
       },
       {
-        file: 'lib/aws/segments/remove-packed.ts',
+        file: 'lib/stores/aws/segments/remove-packed.ts',
         find: 'row.end !== first ||',
         replace: '',
       },
@@ -50,7 +50,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/segments/collect-objects.ts',
+        file: 'lib/stores/aws/segments/collect-objects.ts',
         find: 'loadAnchor(context, ',
         replace: 'context.table.get(',
       },
@@ -63,7 +63,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/exchanges/exchange-cache.ts',
+        file: 'lib/stores/aws/exchanges/exchange-cache.ts',
         find: 'await awaitTracked(this.#context, item);',
         replace: '',
       },
@@ -76,7 +76,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/exchanges/aws-exchanges.ts',
+        file: 'lib/stores/aws/exchanges/aws-exchanges.ts',
         find: 'loadAnchor(context, ',
         replace: 'context.table.get(',
       },
@@ -89,7 +89,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/maintenance/sweep-streams.ts',
+        file: 'lib/stores/aws/maintenance/sweep-streams.ts',
         find: 'await awaitTracked(context, closed.item);',
         replace: '',
       },
@@ -102,7 +102,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/shared/transaction-visibility.ts',
+        file: 'lib/stores/aws/shared/transaction-visibility.ts',
         find: ' ?? (await table.transactGet([key]))[0]',
         replace: '',
       },
@@ -115,7 +115,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/shared/transaction-visibility.ts',
+        file: 'lib/stores/aws/shared/transaction-visibility.ts',
         find: "absent, 'transactGet'",
         replace: '[]',
       },
@@ -128,7 +128,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/groups/row-item.ts',
+        file: 'lib/stores/aws/groups/row-item.ts',
         find: 'loadAnchor(context, ',
         replace: 'context.table.get(',
       },
@@ -141,7 +141,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/groups/list-groups.ts',
+        file: 'lib/stores/aws/groups/list-groups.ts',
         find: 'loadAnchor(context, ',
         replace: 'context.table.get(',
       },
@@ -154,7 +154,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/delayed/release-batch.ts',
+        file: 'lib/stores/aws/delayed/release-batch.ts',
         find: 'await awaitTracked(context, shard.item);',
         replace: '',
       },
@@ -167,7 +167,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/delayed/choose-plan.ts',
+        file: 'lib/stores/aws/delayed/choose-plan.ts',
         find: 'if (await missesPredecessor(context, listed)) return undefined;',
         replace: '',
       },
@@ -180,7 +180,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 2_000,
     patches: [
       {
-        file: 'lib/aws/delayed/cancel-delayed.ts',
+        file: 'lib/stores/aws/delayed/cancel-delayed.ts',
         find: 'if (timer.previous)',
         replace: 'if (false)',
       },
@@ -193,7 +193,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/delayed/delayed-bodies.ts',
+        file: 'lib/stores/aws/delayed/delayed-bodies.ts',
         find: 'table.transactGet(',
         replace: 'table.getMany(',
       },
@@ -206,7 +206,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/aws/shared/transaction-visibility.ts',
+        file: 'lib/stores/aws/shared/transaction-visibility.ts',
         find: "await getAll(table, trackedKeys(anchor), 'transactGet');",
         replace:
           "await removeEntries(table, keyOf(anchor), entries);\nawait getAll(table, trackedKeys(anchor), 'transactGet');",
@@ -220,7 +220,7 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 300,
     patches: [
       {
-        file: 'lib/aws/groups/row-item.ts',
+        file: 'lib/stores/aws/groups/row-item.ts',
         find: 'if (anchor) await awaitTracked(context, anchor);',
         replace: '',
       },

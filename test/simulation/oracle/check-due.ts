@@ -3,11 +3,11 @@
  * maintainer to it in time. Allows for clock skew, and for a maintainer that defers to another's lease.
  */
 
-import type { SealedSegment } from '../../../lib/aws/segments/segment-item.ts';
-import { GRACE_MS } from '../../../lib/aws/streams/horizon.ts';
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import { effectiveSettings } from '../../../lib/core/log/settings.ts';
-import { formatUlid } from '../../../lib/format/ulid.ts';
+import type { SealedSegment } from '../../../lib/stores/aws/segments/segment-item.ts';
+import { GRACE_MS } from '../../../lib/stores/aws/streams/horizon.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
+import { formatUlid } from '../../../lib/stores/format/ulid.ts';
 import { retainedSegments } from './check-segments.ts';
 import type { Incarnation } from './incarnation.ts';
 import { demand } from './violation.ts';

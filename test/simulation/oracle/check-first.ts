@@ -1,7 +1,8 @@
 /** Checks that the first retained offset advances only through a trim or retention (SPEC T1 to T5, R6). */
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
+
 import type { StreamId } from '../../../lib/core/log/ids.ts';
 import { planRetention } from '../../../lib/core/log/retention.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
 import { settingsInForce } from './check-due.ts';
 import { retainedSegments } from './check-segments.ts';
 import type { Incarnation } from './incarnation.ts';

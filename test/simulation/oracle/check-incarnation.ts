@@ -1,10 +1,10 @@
 /** Invariants of one incarnation's stored state. */
-import { REFS_MAX } from '../../../lib/aws/publish/commit-update.ts';
-import { mergePublishers } from '../../../lib/aws/publish/publisher-side.ts';
-import { publisherHash } from '../../../lib/aws/shared/table-key.ts';
-import { type PlacedRef, placeRefs } from '../../../lib/aws/streams/placed-refs.ts';
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
-import { formatUlid } from '../../../lib/format/ulid.ts';
+import { REFS_MAX } from '../../../lib/stores/aws/publish/commit-update.ts';
+import { mergePublishers } from '../../../lib/stores/aws/publish/publisher-side.ts';
+import { publisherHash } from '../../../lib/stores/aws/shared/table-key.ts';
+import { type PlacedRef, placeRefs } from '../../../lib/stores/aws/streams/placed-refs.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
+import { formatUlid } from '../../../lib/stores/format/ulid.ts';
 import { canonicalText } from '../canonical-text.ts';
 import { checkConsumers } from './check-consumers.ts';
 import { checkDue } from './check-due.ts';

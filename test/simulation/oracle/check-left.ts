@@ -1,8 +1,9 @@
 /** Checks that exactly the needed data remains after all due work is done. */
-import { GRACE_MS } from '../../../lib/aws/streams/horizon.ts';
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
+
 import { planRetention } from '../../../lib/core/log/retention.ts';
-import { compareBytes, formatUlid, ulidTimeMs } from '../../../lib/format/ulid.ts';
+import { GRACE_MS } from '../../../lib/stores/aws/streams/horizon.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
+import { compareBytes, formatUlid, ulidTimeMs } from '../../../lib/stores/format/ulid.ts';
 import { neededWork, settingsInForce } from './check-due.ts';
 import { retainedSegments } from './check-segments.ts';
 import type { Incarnation } from './incarnation.ts';

@@ -1,11 +1,11 @@
 /** Checks that a segment's pieces exist and contain exactly the published messages. */
-import type { PlacedPiece, SealedSegment } from '../../../lib/aws/segments/segment-item.ts';
+import type { PlacedPiece, SealedSegment } from '../../../lib/stores/aws/segments/segment-item.ts';
 import {
   decodeSegmentBlock,
   type SegmentBlockChunk,
-} from '../../../lib/format/segments/segment-block.ts';
-import { decodeSegmentIndex } from '../../../lib/format/segments/segment-index.ts';
-import { formatUlid } from '../../../lib/format/ulid.ts';
+} from '../../../lib/stores/format/segments/segment-block.ts';
+import { decodeSegmentIndex } from '../../../lib/stores/format/segments/segment-index.ts';
+import { formatUlid } from '../../../lib/stores/format/ulid.ts';
 import { logicalBytes } from '../../../lib/wire/record.ts';
 import type { Incarnation, StoredPiece } from './incarnation.ts';
 import { idText, messageIds } from './message-body.ts';

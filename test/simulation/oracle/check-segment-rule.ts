@@ -1,6 +1,6 @@
 /** Checks that a commit opens a segment when the settings in force require it. */
 import { effectiveSettings } from '../../../lib/core/log/settings.ts';
-import type { ObjectPart } from '../../../lib/format/chunk-object.ts';
+import type { ObjectPart } from '../../../lib/stores/format/chunk-object.ts';
 import type { Commit } from './record-commit.ts';
 import { demand, Violation } from './violation.ts';
 

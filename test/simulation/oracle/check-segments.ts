@@ -1,11 +1,11 @@
 /** Invariants of sealed segments. */
-import { withRef } from '../../../lib/aws/segments/seal-segments.ts';
+import { withRef } from '../../../lib/stores/aws/segments/seal-segments.ts';
 import {
   packedEnd,
   type SealedSegment,
   type SegmentSpan,
-} from '../../../lib/aws/segments/segment-item.ts';
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
+} from '../../../lib/stores/aws/segments/segment-item.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
 import { canonicalText } from '../canonical-text.ts';
 import { checkPieces } from './check-pieces.ts';
 import type { Incarnation } from './incarnation.ts';

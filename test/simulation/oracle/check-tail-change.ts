@@ -1,7 +1,8 @@
 /** Checks and records one step's change to a tail. */
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
+
 import type { StreamId } from '../../../lib/core/log/ids.ts';
-import { compareBytes } from '../../../lib/format/ulid.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
+import { compareBytes } from '../../../lib/stores/format/ulid.ts';
 import { checkFirst, type TrimCall } from './check-first.ts';
 import { recordCacheSize } from './check-values.ts';
 import type { Incarnation } from './incarnation.ts';

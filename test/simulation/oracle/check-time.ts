@@ -1,5 +1,5 @@
 /** Checks that a time lookup returns the first retained message at that time (SPEC O8). */
-import type { TimeQuery } from '../../../lib/aws/read/find-time.ts';
+import type { TimeQuery } from '../../../lib/stores/aws/read/find-time.ts';
 import type { Oracle } from './oracle.ts';
 import { demand } from './violation.ts';
 

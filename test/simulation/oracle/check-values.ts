@@ -2,10 +2,11 @@
  * Checks deduplication against a plain list: each value within the cache's reach is stored once, and every reported
  * duplicate has a stored original (SPEC M3, M5).
  */
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
+
 import type { CommitOutcome } from '../../../lib/core/log/commit-batch.ts';
-import { messageValues } from '../../../lib/format/chunk-content.ts';
 import type { Append } from '../../../lib/ports/log-store.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
+import { messageValues } from '../../../lib/stores/format/chunk-content.ts';
 import { checkRepeatedKey } from './check-keys.ts';
 import type { Incarnation } from './incarnation.ts';
 import { type MessageId, VALUE_HEADER } from './message-body.ts';

@@ -1,12 +1,12 @@
 /** One incarnation's current stored state, decoded, together with its true log. */
 
-import type { Side } from '../../../lib/aws/publish/publisher-side.ts';
-import type { PlacedPiece, SealedSegment } from '../../../lib/aws/segments/segment-item.ts';
-import type { IndexItem } from '../../../lib/aws/streams/stream-index.ts';
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import type { StreamId, StreamName } from '../../../lib/core/log/ids.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
-import type { ChunkObjectKey } from '../../../lib/format/object-key.ts';
+import type { Side } from '../../../lib/stores/aws/publish/publisher-side.ts';
+import type { PlacedPiece, SealedSegment } from '../../../lib/stores/aws/segments/segment-item.ts';
+import type { IndexItem } from '../../../lib/stores/aws/streams/stream-index.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
+import type { ChunkObjectKey } from '../../../lib/stores/format/object-key.ts';
 import type { DueWork } from './due-work.ts';
 import { StoredConsumers } from './stored-consumers.ts';
 import { TrueLog } from './true-log.ts';

@@ -2,9 +2,10 @@
  * Records the stored state after every step. Each response must have been true at some moment between its call and its
  * return.
  */
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
+
 import type { StreamId, StreamName } from '../../../lib/core/log/ids.ts';
 import type { Append } from '../../../lib/ports/log-store.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
 import type { ObjectChange } from '../memory-objects.ts';
 import type { ItemChange } from '../stored-items.ts';
 import type { World } from '../world.ts';

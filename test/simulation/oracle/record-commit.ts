@@ -2,11 +2,12 @@
  * Records a commit when it takes effect, and checks it: only published bytes, no duplicates, nothing that was reported
  * as rejected, and all append conditions hold.
  */
-import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
-import { decodeChunkObject, type ObjectPart } from '../../../lib/format/chunk-object.ts';
-import type { TailRef } from '../../../lib/format/tail-ref.ts';
-import { formatUlid } from '../../../lib/format/ulid.ts';
+
 import type { Append } from '../../../lib/ports/log-store.ts';
+import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
+import { decodeChunkObject, type ObjectPart } from '../../../lib/stores/format/chunk-object.ts';
+import type { TailRef } from '../../../lib/stores/format/tail-ref.ts';
+import { formatUlid } from '../../../lib/stores/format/ulid.ts';
 import { recordKeys } from './check-keys.ts';
 import { checkSegmentRule } from './check-segment-rule.ts';
 import { recordValues } from './check-values.ts';

@@ -1,9 +1,9 @@
 /** One incarnation's current stored offsets, and the history of their removals. */
 
-import { decodeCounter, decodeStored } from '../../../lib/aws/consumers/consumer-item.ts';
-import { numberOf } from '../../../lib/aws/shared/attribute.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
 import type { StoredOffset } from '../../../lib/core/consumers/stored-offset.ts';
+import { decodeCounter, decodeStored } from '../../../lib/stores/aws/consumers/consumer-item.ts';
+import { numberOf } from '../../../lib/stores/aws/shared/attribute.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
 import { OffsetCalls } from './offset-calls.ts';
 import { demand } from './violation.ts';
 

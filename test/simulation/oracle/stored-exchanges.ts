@@ -2,10 +2,7 @@
  * The history of exchanges, bindings and streams. Checks that every binding change increments its exchange's revision,
  * and that nothing is bound to a deleted destination.
  */
-import { decodeBinding, decodeExchange } from '../../../lib/aws/exchanges/exchange-item.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
-import { bindingPartition, REGISTRY } from '../../../lib/aws/shared/table-key.ts';
-import { streamIdOf } from '../../../lib/aws/streams/stream-loader.ts';
+
 import type { Binding, Destination } from '../../../lib/core/exchanges/binding.ts';
 import {
   type ExchangeId,
@@ -14,6 +11,10 @@ import {
   exchangeId,
 } from '../../../lib/core/exchanges/exchange.ts';
 import type { StreamId, StreamName } from '../../../lib/core/log/ids.ts';
+import { decodeBinding, decodeExchange } from '../../../lib/stores/aws/exchanges/exchange-item.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
+import { bindingPartition, REGISTRY } from '../../../lib/stores/aws/shared/table-key.ts';
+import { streamIdOf } from '../../../lib/stores/aws/streams/stream-loader.ts';
 import { streamName } from '../../support/batches.ts';
 import type { ItemChange } from '../stored-items.ts';
 import { demand } from './violation.ts';

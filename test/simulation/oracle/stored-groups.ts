@@ -1,13 +1,14 @@
 /** All stored groups and their invariants (SPEC S1-S16, T8, T13). */
-import { decodeGroupItem } from '../../../lib/aws/groups/group-item.ts';
-import { decodeHot } from '../../../lib/aws/groups/hot-item.ts';
-import { decodeRowItem } from '../../../lib/aws/groups/row-item.ts';
-import { hexOf } from '../../../lib/aws/shared/attribute.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
+
 import type { GroupName } from '../../../lib/core/groups/group.ts';
 import { groupId } from '../../../lib/core/groups/group.ts';
 import { streamId } from '../../../lib/core/log/ids.ts';
 import type { GroupKey } from '../../../lib/ports/groups.ts';
+import { decodeGroupItem } from '../../../lib/stores/aws/groups/group-item.ts';
+import { decodeHot } from '../../../lib/stores/aws/groups/hot-item.ts';
+import { decodeRowItem } from '../../../lib/stores/aws/groups/row-item.ts';
+import { hexOf } from '../../../lib/stores/aws/shared/attribute.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
 import type { ItemChange } from '../stored-items.ts';
 import { StoredGroup } from './stored-group.ts';
 import type { StoredStreams, TailChange } from './stored-streams.ts';

@@ -2,10 +2,11 @@
  * Checks the deduplication records of exchanges. A stream is added to a record once, in the step in which its commit
  * takes effect, and such a record is removed only when it expires.
  */
-import { decodeRecord } from '../../../lib/aws/exchanges/record-item.ts';
+
 import type { RecordClaim, RoutingRecord } from '../../../lib/core/exchanges/routing-record.ts';
 import { NEVER_MS } from '../../../lib/core/log/deduplication.ts';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
+import { decodeRecord } from '../../../lib/stores/aws/exchanges/record-item.ts';
 import type { ItemChange } from '../stored-items.ts';
 import { demand } from './violation.ts';
 

@@ -1,22 +1,26 @@
 /** Mirrors the table and the bucket by incarnation, and reports the tails and incarnations that each step changed. */
 
-import { decodeListed } from '../../../lib/aws/segments/derived-list.ts';
-import { decodeDrafts } from '../../../lib/aws/segments/draft-list.ts';
-import { decodeSegment } from '../../../lib/aws/segments/segment-item.ts';
-import { bytesOf, mapOf, numberOf } from '../../../lib/aws/shared/attribute.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
-import { REGISTRY, TOMBSTONES } from '../../../lib/aws/shared/table-key.ts';
-import { decodeSettings } from '../../../lib/aws/streams/settings-item.ts';
-import { decodeIndexItem } from '../../../lib/aws/streams/stream-index.ts';
-import { streamIdOf } from '../../../lib/aws/streams/stream-loader.ts';
-import { decodePublishers, decodeTail, type Tail } from '../../../lib/aws/streams/tail-item.ts';
 import { type StreamId, type StreamName, streamId } from '../../../lib/core/log/ids.ts';
+import { decodeListed } from '../../../lib/stores/aws/segments/derived-list.ts';
+import { decodeDrafts } from '../../../lib/stores/aws/segments/draft-list.ts';
+import { decodeSegment } from '../../../lib/stores/aws/segments/segment-item.ts';
+import { bytesOf, mapOf, numberOf } from '../../../lib/stores/aws/shared/attribute.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
+import { REGISTRY, TOMBSTONES } from '../../../lib/stores/aws/shared/table-key.ts';
+import { decodeSettings } from '../../../lib/stores/aws/streams/settings-item.ts';
+import { decodeIndexItem } from '../../../lib/stores/aws/streams/stream-index.ts';
+import { streamIdOf } from '../../../lib/stores/aws/streams/stream-loader.ts';
+import {
+  decodePublishers,
+  decodeTail,
+  type Tail,
+} from '../../../lib/stores/aws/streams/tail-item.ts';
 import {
   parseChunkObjectName,
   parseKeyIndexName,
   parseSegmentObjectName,
-} from '../../../lib/format/object-key.ts';
-import { formatUlid } from '../../../lib/format/ulid.ts';
+} from '../../../lib/stores/format/object-key.ts';
+import { formatUlid } from '../../../lib/stores/format/ulid.ts';
 import { streamName } from '../../support/batches.ts';
 import type { ObjectChange } from '../memory-objects.ts';
 import type { ItemChange } from '../stored-items.ts';

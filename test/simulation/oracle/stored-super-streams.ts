@@ -3,14 +3,6 @@
  * outlives the record that reserves its name (PROTOCOL R19).
  */
 
-import type { Item } from '../../../lib/aws/shared/table.ts';
-import { SUPER_STREAMS } from '../../../lib/aws/shared/table-key.ts';
-import { ownerOf } from '../../../lib/aws/super-streams/partition-owner.ts';
-import {
-  decodeSuperStream,
-  hasVisiblePartitions,
-  type SuperStreamRecord,
-} from '../../../lib/aws/super-streams/super-stream-item.ts';
 import type { StreamId, StreamName } from '../../../lib/core/log/ids.ts';
 import {
   partitionRef,
@@ -18,6 +10,14 @@ import {
   type SuperStreamId,
   type SuperStreamName,
 } from '../../../lib/core/super-streams/super-stream.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
+import { SUPER_STREAMS } from '../../../lib/stores/aws/shared/table-key.ts';
+import { ownerOf } from '../../../lib/stores/aws/super-streams/partition-owner.ts';
+import {
+  decodeSuperStream,
+  hasVisiblePartitions,
+  type SuperStreamRecord,
+} from '../../../lib/stores/aws/super-streams/super-stream-item.ts';
 import { streamName } from '../../support/batches.ts';
 import type { ItemChange } from '../stored-items.ts';
 import type { StoredStreams } from './stored-streams.ts';

@@ -3,7 +3,7 @@
  * must agree with it.
  */
 import type { PublisherName } from '../../../lib/core/log/ids.ts';
-import type { TailRef } from '../../../lib/format/tail-ref.ts';
+import type { TailRef } from '../../../lib/stores/format/tail-ref.ts';
 import type { MessageId } from './message-body.ts';
 
 export interface LoggedMessage extends MessageId {

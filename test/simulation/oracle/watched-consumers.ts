@@ -1,9 +1,9 @@
 /** Wraps the consumer store and checks its responses. */
 
-import { consumerKey } from '../../../lib/aws/shared/table-key.ts';
 import type { OffsetOutcome, StoredOffset } from '../../../lib/core/consumers/stored-offset.ts';
 import type { ConsumerName, StreamId } from '../../../lib/core/log/ids.ts';
 import type { Consumers } from '../../../lib/ports/consumers.ts';
+import { consumerKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import type { Oracle } from './oracle.ts';
 import { RAISING } from './stored-consumers.ts';
 import { demand } from './violation.ts';

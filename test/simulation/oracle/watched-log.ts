@@ -1,9 +1,10 @@
 /** Wraps the log. Each response must match the stream's state at some moment during the call. */
-import { streamStateOf } from '../../../lib/aws/streams/stream-loader.ts';
+
 import type { StreamId, StreamName } from '../../../lib/core/log/ids.ts';
 import type { StreamState } from '../../../lib/core/log/stream-state.ts';
 import type { ChunkRange, LogStore, StoredChunk } from '../../../lib/ports/log-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { streamStateOf } from '../../../lib/stores/aws/streams/stream-loader.ts';
 import { canonicalText } from '../canonical-text.ts';
 import { checkTime } from './check-time.ts';
 import { idText, messageIds } from './message-body.ts';

@@ -1,7 +1,5 @@
 /** Push targets under publishes, redrives, seeks and pauses (PROTOCOL R28). */
 
-import { raiseWakeItem } from '../../../lib/aws/push/wake-runner.ts';
-import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { runOf } from '../../../lib/core/groups/offset-runs.ts';
 import type { CallResult } from '../../../lib/core/push/target.ts';
@@ -19,6 +17,8 @@ import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts
 import { readStored } from '../../../lib/services/queues/queued-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { raiseWakeItem } from '../../../lib/stores/aws/push/wake-runner.ts';
+import { decodeTail } from '../../../lib/stores/aws/streams/tail-item.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
 import type { Instance } from '../delivery/delivery-stage.ts';
 import { isAlive } from '../delivery/places.ts';

@@ -1,19 +1,19 @@
 /** A cluster whose stream has push targets. Each invoke starts a process that runs the real runner. */
 
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { decodeGroupItem } from '../../../lib/aws/groups/group-item.ts';
-import type { Item } from '../../../lib/aws/shared/table.ts';
-import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
 import { offsetsOf } from '../../../lib/core/groups/offset-runs.ts';
 import type { CallResult } from '../../../lib/core/push/target.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { PushCall } from '../../../lib/ports/push-caller.ts';
 import type { Telemetry } from '../../../lib/ports/telemetry.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { runInvocation } from '../../../lib/services/push/start-runners.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { decodeGroupItem } from '../../../lib/stores/aws/groups/group-item.ts';
+import type { Item } from '../../../lib/stores/aws/shared/table.ts';
+import { decodeTail } from '../../../lib/stores/aws/streams/tail-item.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import type { Instance } from '../delivery/delivery-stage.ts';
 import { GroupItems, isAlive } from '../delivery/places.ts';
 import { CALM } from '../faults.ts';

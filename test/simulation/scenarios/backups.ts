@@ -1,9 +1,9 @@
 /** Backups of the table from moments at which a transaction is partly visible, and their restores (PROTOCOL R36). */
 
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { guardLayout } from '../../../lib/aws/shared/table-layout.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { guardLayout } from '../../../lib/stores/aws/shared/table-layout.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createChance } from '../chance.ts';
 import { CALM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';

@@ -2,12 +2,12 @@
 import { offset, type StreamName } from '../../../lib/core/log/ids.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import type { StreamState } from '../../../lib/core/log/stream-state.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { NO_POLICIES } from '../../../lib/ports/policies.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { BODY_BYTES } from '../oracle/message-body.ts';
 import type { Service } from './service.ts';
 import type { Stage } from './stage.ts';

@@ -1,9 +1,9 @@
 /** Puts a packer's steps between two calls of the collector, which random schedules rarely do (PROTOCOL R7, R44). */
-import type { AwsContext } from '../../../lib/aws/aws-context.ts';
-import { scheduleRemoval } from '../../../lib/aws/maintenance/due-work.ts';
-import { packSegments } from '../../../lib/aws/segments/pack-segments.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import type { CachedStream } from '../../../lib/aws/streams/stream-loader.ts';
+import type { AwsContext } from '../../../lib/stores/aws/aws-context.ts';
+import { scheduleRemoval } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { packSegments } from '../../../lib/stores/aws/segments/pack-segments.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import type { CachedStream } from '../../../lib/stores/aws/streams/stream-loader.ts';
 import { CALM } from '../faults.ts';
 import { shortSegments } from './change-streams.ts';
 import { onStream } from './maintain.ts';

@@ -1,12 +1,13 @@
 /** Any process takes the next step of a collection, between late commits, packing and a restore (PROTOCOL R44, R45). */
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { mintUlid } from '../../../lib/aws/publish/mint-ulid.ts';
-import { collectObjects } from '../../../lib/aws/segments/collect-objects.ts';
-import { removeUnneeded } from '../../../lib/aws/segments/remove-unneeded.ts';
-import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
+
 import type { StreamName } from '../../../lib/core/log/ids.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { mintUlid } from '../../../lib/stores/aws/publish/mint-ulid.ts';
+import { collectObjects } from '../../../lib/stores/aws/segments/collect-objects.ts';
+import { removeUnneeded } from '../../../lib/stores/aws/segments/remove-unneeded.ts';
+import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { CALM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';
 import { createWorld, type Process } from '../world.ts';

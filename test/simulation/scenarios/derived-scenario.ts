@@ -1,5 +1,5 @@
 /** Derived bundles (PROTOCOL R46) are written and lost while their stream is read, packed and trimmed. */
-import { chunkPrefix, parseChunkObjectName } from '../../../lib/format/object-key.ts';
+import { chunkPrefix, parseChunkObjectName } from '../../../lib/stores/format/object-key.ts';
 import { publish } from '../oracle/check-outcomes.ts';
 import { BODY_BYTES } from '../oracle/message-body.ts';
 import { trim } from './change-streams.ts';

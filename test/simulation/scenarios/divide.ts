@@ -3,11 +3,11 @@
  * R19).
  */
 
-import { abandonCreation } from '../../../lib/aws/super-streams/remove-super-stream.ts';
 import {
   type SuperStreamName,
   superStreamId,
 } from '../../../lib/core/super-streams/super-stream.ts';
+import { abandonCreation } from '../../../lib/stores/aws/super-streams/remove-super-stream.ts';
 import type { Stage } from './stage.ts';
 
 const NAME = 's' as SuperStreamName;

@@ -2,8 +2,7 @@
  * Functions stop and start again, and a server with a slow clock comes and goes, while a queue, a group and a stream
  * count their disuse (PROTOCOL R41).
  */
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
-import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
+
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { GROUP_DEFAULTS } from '../../../lib/core/groups/parse-group.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
@@ -11,6 +10,8 @@ import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { declareQueue, describeQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { decodeTail } from '../../../lib/stores/aws/streams/tail-item.ts';
 import { batchOf } from '../../support/batches.ts';
 import { CALM, STORM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';

@@ -1,9 +1,9 @@
 /** Drafts (PROTOCOL R38) are written, merged, lost and collected while segments are sealed, packed and trimmed. */
-import { spillWhile } from '../../../lib/aws/publish/spill-refs.ts';
-import { loadDrafts } from '../../../lib/aws/segments/draft-list.ts';
-import { draftSegment } from '../../../lib/aws/segments/draft-segment.ts';
-import { draftListKey } from '../../../lib/aws/shared/table-key.ts';
-import { segmentObjectName } from '../../../lib/format/object-key.ts';
+import { spillWhile } from '../../../lib/stores/aws/publish/spill-refs.ts';
+import { loadDrafts } from '../../../lib/stores/aws/segments/draft-list.ts';
+import { draftSegment } from '../../../lib/stores/aws/segments/draft-segment.ts';
+import { draftListKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { segmentObjectName } from '../../../lib/stores/format/object-key.ts';
 import { STORM } from '../faults.ts';
 import { BODY_BYTES } from '../oracle/message-body.ts';
 import { deleteStream, trim } from './change-streams.ts';

@@ -1,5 +1,5 @@
 /** `delete_after` races with each request that must keep a stream (PROTOCOL R37). */
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
+
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { NO_ARGUMENTS } from '../../../lib/core/exchanges/binding.ts';
 import { bindExchange } from '../../../lib/services/exchanges/bindings.ts';
@@ -8,6 +8,7 @@ import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { changeStream } from '../../../lib/services/streams/change-stream.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { batchOf } from '../../support/batches.ts';
 import { CALM, STORM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';

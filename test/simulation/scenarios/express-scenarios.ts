@@ -1,6 +1,6 @@
 /** Express storage (PROTOCOL R26): flushes race with commits, reads, settings changes, retention and deletion. */
 
-import { flushExpress } from '../../../lib/aws/express/flush-express.ts';
+import { flushExpress } from '../../../lib/stores/aws/express/flush-express.ts';
 import { deleteStream, longSegments, saveSettings, someLimits, trim } from './change-streams.ts';
 import { collect, maintain, packAndCollect, remove, spillLate, sweep } from './maintain.ts';
 import { readPages } from './read-pages.ts';

@@ -1,14 +1,15 @@
 /** Ends a run: faults stop, and a new service completes all remaining work. */
-import type { AwsContext } from '../../../lib/aws/aws-context.ts';
-import { spillWhile } from '../../../lib/aws/publish/spill-refs.ts';
-import { packPiece } from '../../../lib/aws/segments/pack-segment.ts';
-import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
-import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
-import { sealedSegments } from '../../../lib/aws/segments/stream-segments.ts';
-import type { CachedStream } from '../../../lib/aws/streams/stream-loader.ts';
+
 import type { CommitOutcome } from '../../../lib/core/log/commit-batch.ts';
 import type { StreamName } from '../../../lib/core/log/ids.ts';
 import { readPage } from '../../../lib/services/read/read-page.ts';
+import type { AwsContext } from '../../../lib/stores/aws/aws-context.ts';
+import { spillWhile } from '../../../lib/stores/aws/publish/spill-refs.ts';
+import { packPiece } from '../../../lib/stores/aws/segments/pack-segment.ts';
+import { sealSegments } from '../../../lib/stores/aws/segments/seal-segments.ts';
+import { decodeSegment, segmentKey } from '../../../lib/stores/aws/segments/segment-item.ts';
+import { sealedSegments } from '../../../lib/stores/aws/segments/stream-segments.ts';
+import type { CachedStream } from '../../../lib/stores/aws/streams/stream-loader.ts';
 import { CALM } from '../faults.ts';
 import { checkLeft, checkMaintained } from '../oracle/check-left.ts';
 import { publish } from '../oracle/check-outcomes.ts';

@@ -1,5 +1,5 @@
 /** Intercepts the table requests of one service, so that a script can order them against other work. */
-import type { Table } from '../../../lib/aws/shared/table.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 
 export type TableCall = {
   readonly [Method in keyof Table]: {

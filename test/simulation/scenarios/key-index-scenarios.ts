@@ -1,12 +1,13 @@
 /** Key indexes (PROTOCOL R40) are written, merged, lost and collected while keys are read and segments are dropped. */
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { indexKeys } from '../../../lib/aws/segments/index-keys.ts';
-import { loadKeyIndexes, saveKeyIndexes } from '../../../lib/aws/segments/key-index-list.ts';
-import { keyIndexListKey } from '../../../lib/aws/shared/table-key.ts';
+
 import { offset } from '../../../lib/core/log/ids.ts';
-import { keyIndexName, parseSegmentObjectName } from '../../../lib/format/object-key.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { ChunkRange, ScannedChunks } from '../../../lib/ports/log-store.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { indexKeys } from '../../../lib/stores/aws/segments/index-keys.ts';
+import { loadKeyIndexes, saveKeyIndexes } from '../../../lib/stores/aws/segments/key-index-list.ts';
+import { keyIndexListKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { keyIndexName, parseSegmentObjectName } from '../../../lib/stores/format/object-key.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
 import { STORM } from '../faults.ts';

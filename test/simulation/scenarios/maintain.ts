@@ -1,17 +1,20 @@
 /** Maintenance operations, run concurrently and at arbitrary moments. */
-import type { AwsContext } from '../../../lib/aws/aws-context.ts';
-import { scheduleRemoval } from '../../../lib/aws/maintenance/due-work.ts';
-import { decodeTombstone, sweepTombstone } from '../../../lib/aws/maintenance/sweep-streams.ts';
-import { evictPublishers } from '../../../lib/aws/publish/publisher-side.ts';
-import { spillWhile } from '../../../lib/aws/publish/spill-refs.ts';
-import { packPiece } from '../../../lib/aws/segments/pack-segment.ts';
-import { packSegments } from '../../../lib/aws/segments/pack-segments.ts';
-import { retainStream } from '../../../lib/aws/segments/retain-stream.ts';
-import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
-import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
-import { sealedSegments } from '../../../lib/aws/segments/stream-segments.ts';
-import { TOMBSTONES } from '../../../lib/aws/shared/table-key.ts';
-import type { CachedStream } from '../../../lib/aws/streams/stream-loader.ts';
+import type { AwsContext } from '../../../lib/stores/aws/aws-context.ts';
+import { scheduleRemoval } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import {
+  decodeTombstone,
+  sweepTombstone,
+} from '../../../lib/stores/aws/maintenance/sweep-streams.ts';
+import { evictPublishers } from '../../../lib/stores/aws/publish/publisher-side.ts';
+import { spillWhile } from '../../../lib/stores/aws/publish/spill-refs.ts';
+import { packPiece } from '../../../lib/stores/aws/segments/pack-segment.ts';
+import { packSegments } from '../../../lib/stores/aws/segments/pack-segments.ts';
+import { retainStream } from '../../../lib/stores/aws/segments/retain-stream.ts';
+import { sealSegments } from '../../../lib/stores/aws/segments/seal-segments.ts';
+import { decodeSegment, segmentKey } from '../../../lib/stores/aws/segments/segment-item.ts';
+import { sealedSegments } from '../../../lib/stores/aws/segments/stream-segments.ts';
+import { TOMBSTONES } from '../../../lib/stores/aws/shared/table-key.ts';
+import type { CachedStream } from '../../../lib/stores/aws/streams/stream-loader.ts';
 import { collectNow, removeAllDropped, removeAllPacked } from './removal-steps.ts';
 import type { Service } from './service.ts';
 import type { Stage } from './stage.ts';

@@ -3,9 +3,9 @@
  * late, or write the flags slowly or in vain.
  */
 import { deliverMessages } from '../../../functions/deliver-messages.ts';
-import { pollShard } from '../../../lib/aws/delayed/poll-shard.ts';
-import { TIMER_SHARDS } from '../../../lib/aws/shared/table-key.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { pollShard } from '../../../lib/stores/aws/delayed/poll-shard.ts';
+import { TIMER_SHARDS } from '../../../lib/stores/aws/shared/table-key.ts';
 import { CALM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';
 import type { Process, World } from '../world.ts';

@@ -1,7 +1,5 @@
 /** Changes of a super stream's retention race with each other and with its deletion (SPEC SS11, PROTOCOL R19). */
-import { SUPER_STREAMS, settingsKey } from '../../../lib/aws/shared/table-key.ts';
-import { decodeSettings } from '../../../lib/aws/streams/settings-item.ts';
-import { decodeSuperStream } from '../../../lib/aws/super-streams/super-stream-item.ts';
+
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { partitionsOf } from '../../../lib/core/super-streams/super-stream.ts';
 import { changeSuperStream } from '../../../lib/services/super-streams/change-super-stream.ts';
@@ -9,6 +7,9 @@ import {
   declareSuperStream,
   deleteSuperStream,
 } from '../../../lib/services/super-streams/super-streams.ts';
+import { SUPER_STREAMS, settingsKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { decodeSettings } from '../../../lib/stores/aws/streams/settings-item.ts';
+import { decodeSuperStream } from '../../../lib/stores/aws/super-streams/super-stream-item.ts';
 import { STORM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';
 import { Cluster, heardOf } from './cluster.ts';

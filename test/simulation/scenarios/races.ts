@@ -2,12 +2,13 @@
  * Scripts for races that random scheduling reaches only once in hundreds of seeds. A script fixes the order of the
  * critical requests and the seed chooses the rest. The oracle checks every step.
  */
-import { scheduleRemoval } from '../../../lib/aws/maintenance/due-work.ts';
-import { packPiece } from '../../../lib/aws/segments/pack-segment.ts';
-import { sealedSegments } from '../../../lib/aws/segments/stream-segments.ts';
+
 import type { OffsetChange } from '../../../lib/core/consumers/stored-offset.ts';
 import { exchangeId } from '../../../lib/core/exchanges/exchange.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { scheduleRemoval } from '../../../lib/stores/aws/maintenance/due-work.ts';
+import { packPiece } from '../../../lib/stores/aws/segments/pack-segment.ts';
+import { sealedSegments } from '../../../lib/stores/aws/segments/stream-segments.ts';
 import { at, consumerName, publisherName } from '../../support/batches.ts';
 import { binding, exchangeName, settingsOf } from '../../support/exchanges/exchange-steps.ts';
 import { publish } from '../oracle/check-outcomes.ts';

@@ -1,10 +1,10 @@
 /** Runs each part of a removal to its end. */
-import type { AwsContext } from '../../../lib/aws/aws-context.ts';
-import { mintUlid } from '../../../lib/aws/publish/mint-ulid.ts';
-import { collectObjects } from '../../../lib/aws/segments/collect-objects.ts';
-import { removeDropped } from '../../../lib/aws/segments/remove-dropped.ts';
-import { removePacked } from '../../../lib/aws/segments/remove-packed.ts';
-import type { CachedStream } from '../../../lib/aws/streams/stream-loader.ts';
+import type { AwsContext } from '../../../lib/stores/aws/aws-context.ts';
+import { mintUlid } from '../../../lib/stores/aws/publish/mint-ulid.ts';
+import { collectObjects } from '../../../lib/stores/aws/segments/collect-objects.ts';
+import { removeDropped } from '../../../lib/stores/aws/segments/remove-dropped.ts';
+import { removePacked } from '../../../lib/stores/aws/segments/remove-packed.ts';
+import type { CachedStream } from '../../../lib/stores/aws/streams/stream-loader.ts';
 import { demand } from '../oracle/violation.ts';
 
 const STEPS_MAX = 500;

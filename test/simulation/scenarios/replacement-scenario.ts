@@ -2,15 +2,16 @@
  * An operator restores tables, holds drills and goes back, while forgotten processes maintain any of the tables and
  * delete from their one bucket (PROTOCOL R42).
  */
-import { TableUptime, UPTIME_KEY } from '../../../lib/aws/maintenance/uptime-item.ts';
-import { ReplacementGuard } from '../../../lib/aws/restore/guard-replaced.ts';
-import { adoptName, takeOver } from '../../../lib/aws/restore/take-over.ts';
-import { textValue } from '../../../lib/aws/shared/attribute.ts';
-import type { Item, ItemKey, Table } from '../../../lib/aws/shared/table.ts';
-import { guardLayout, LAYOUT_KEY } from '../../../lib/aws/shared/table-layout.ts';
-import { replacementRecordName } from '../../../lib/format/object-key.ts';
-import { decodeUptime } from '../../../lib/format/stored-uptime.ts';
+
 import { ReplacedTable, StoreError } from '../../../lib/ports/store-error.ts';
+import { TableUptime, UPTIME_KEY } from '../../../lib/stores/aws/maintenance/uptime-item.ts';
+import { ReplacementGuard } from '../../../lib/stores/aws/restore/guard-replaced.ts';
+import { adoptName, takeOver } from '../../../lib/stores/aws/restore/take-over.ts';
+import { textValue } from '../../../lib/stores/aws/shared/attribute.ts';
+import type { Item, ItemKey, Table } from '../../../lib/stores/aws/shared/table.ts';
+import { guardLayout, LAYOUT_KEY } from '../../../lib/stores/aws/shared/table-layout.ts';
+import { replacementRecordName } from '../../../lib/stores/format/object-key.ts';
+import { decodeUptime } from '../../../lib/stores/format/stored-uptime.ts';
 import { createChance } from '../chance.ts';
 import { CALM, STORM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';

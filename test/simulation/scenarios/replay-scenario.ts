@@ -1,9 +1,10 @@
 /** Long reads and scans (PROTOCOL R8) meet late flushes, and packing and retention while they read ahead. */
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
+
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { ChunkRange, ScannedChunks } from '../../../lib/ports/log-store.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { STORM } from '../faults.ts';
 import { publish } from '../oracle/check-outcomes.ts';
 import { VALUE_HEADER } from '../oracle/message-body.ts';

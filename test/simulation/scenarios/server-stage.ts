@@ -1,12 +1,13 @@
 /** Servers that hold a presence record, as those with a socket listener do. */
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
 import { Presence } from '../../../lib/services/subscriptions/presence.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createChance } from '../chance.ts';
 import { CALM, STORM } from '../faults.ts';
 import { Violation } from '../oracle/violation.ts';

@@ -1,13 +1,13 @@
 /** One service instance: a process with the real store and its own caches. */
 
-import type { AwsContext } from '../../../lib/aws/aws-context.ts';
-import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
 import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import type { Telemetry } from '../../../lib/ports/telemetry.ts';
 import { OpenRows } from '../../../lib/services/groups/open-rows.ts';
+import type { AwsContext } from '../../../lib/stores/aws/aws-context.ts';
+import { type AwsStore, createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import type { Oracle } from '../oracle/oracle.ts';
 import { Violation } from '../oracle/violation.ts';
 import { watchedCatalog } from '../oracle/watched-catalog.ts';

@@ -2,11 +2,16 @@
  * Older and newer instances rewrite one item while operators upgrade the table (PROTOCOL R27). The newer ones add an
  * attribute, which an older one drops if it reads and rewrites the item.
  */
-import { numberOf, numberValue, textValue } from '../../../lib/aws/shared/attribute.ts';
-import type { Item, ItemKey, Table } from '../../../lib/aws/shared/table.ts';
-import { REGISTRY } from '../../../lib/aws/shared/table-key.ts';
-import { guardLayout, LAYOUT_KEY, upgradeLayout } from '../../../lib/aws/shared/table-layout.ts';
+
 import { StoreError, UnusableTable, unavailableError } from '../../../lib/ports/store-error.ts';
+import { numberOf, numberValue, textValue } from '../../../lib/stores/aws/shared/attribute.ts';
+import type { Item, ItemKey, Table } from '../../../lib/stores/aws/shared/table.ts';
+import { REGISTRY } from '../../../lib/stores/aws/shared/table-key.ts';
+import {
+  guardLayout,
+  LAYOUT_KEY,
+  upgradeLayout,
+} from '../../../lib/stores/aws/shared/table-layout.ts';
 import { createChance } from '../chance.ts';
 import { CALM, STORM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';

@@ -3,15 +3,15 @@
  * seeds begin with a partly restored bulk, or with the open plan of a process that failed.
  */
 import { deliverMessages } from '../../../functions/deliver-messages.ts';
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { InvokeRefused } from '../../../lib/aws/shared/retry-invoke.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { releaseDue } from '../../../lib/services/delayed/release-due.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { InvokeRefused } from '../../../lib/stores/aws/shared/retry-invoke.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { batchOf } from '../../support/batches.ts';
 import { CALM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';

@@ -1,9 +1,9 @@
 /** Publishers that draw from a few deduplication values or idempotency keys, so that each is sent concurrently and repeatedly. */
 
-import { TTL_ATTRIBUTE } from '../../../lib/aws/shared/table-key.ts';
-import { journalEnd } from '../../../lib/aws/values/journal.ts';
-import { spillJournal } from '../../../lib/aws/values/spill-journal.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
+import { TTL_ATTRIBUTE } from '../../../lib/stores/aws/shared/table-key.ts';
+import { journalEnd } from '../../../lib/stores/aws/values/journal.ts';
+import { spillJournal } from '../../../lib/stores/aws/values/spill-journal.ts';
 import { publish } from '../oracle/check-outcomes.ts';
 import { VALUE_HEADER } from '../oracle/message-body.ts';
 import type { Request } from '../oracle/oracle.ts';

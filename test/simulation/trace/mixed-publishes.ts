@@ -2,17 +2,18 @@
  * Every concern of a commit meets the others on one stream: keys, values, named publishers, delays, expiry, exchange
  * records, a sleeping push runner, throttling and deletion. The other scenarios mostly take these one at a time.
  */
-import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { keyOfRecord, putRecord } from '../../../lib/aws/exchanges/record-item.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import { tailKey } from '../../../lib/aws/shared/table-key.ts';
+
 import { delayedId } from '../../../lib/core/delayed/delayed-id.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import {
   StoreError,
   unavailableError,
   withPossibleEffects,
 } from '../../../lib/ports/store-error.ts';
+import { type AwsStore, createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { keyOfRecord, putRecord } from '../../../lib/stores/aws/exchanges/record-item.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { batchWith } from '../../support/batches.ts';
 import { type Chance, createChance } from '../chance.ts';
 import { CALM, type Faults, STORM } from '../faults.ts';

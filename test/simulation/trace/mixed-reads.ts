@@ -2,9 +2,10 @@
  * Every kind of read meets every source of a page, while objects are packed, dropped and lost. Readers also fight over
  * one stored offset.
  */
-import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { type AwsStore, createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { batchWith, idOf } from '../../support/batches.ts';
 import { type Chance, createChance } from '../chance.ts';
 import { CALM, STORM } from '../faults.ts';

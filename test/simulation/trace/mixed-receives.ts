@@ -2,11 +2,9 @@
  * Every concern of a receive meets the others in one group or queue: settlements in the same request, repeated requests,
  * long polls, members that leave, gaps, and a store that plans jointly as a folder does.
  */
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
+
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { nextStructure } from '../../../lib/core/groups/plan-maintenance.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import type { Components } from '../../../lib/services/components.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
@@ -25,6 +23,9 @@ import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
 import { type Chance, createChance } from '../chance.ts';
 import { NO_BACKOFF } from '../delivery/delivery-scenarios.ts';

@@ -2,16 +2,17 @@
  * Every concern of a release meets the others: takeovers, fan-outs, damaged streams and exchanges, lost bodies, invalid
  * values, stalls, and releases that are limited or aborted. With the small limits, no process waits for another's plan.
  */
-import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
-import { tailKey, timerShard } from '../../../lib/aws/shared/table-key.ts';
+
 import { delayedId } from '../../../lib/core/delayed/delayed-id.ts';
 import { type DueRouting, planRelease, planStep } from '../../../lib/core/delayed/release-plan.ts';
 import type { StreamDestination } from '../../../lib/core/exchanges/route.ts';
 import { TTL_HEADER } from '../../../lib/core/log/deduplication.ts';
-import { streamPrefix } from '../../../lib/format/object-key.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { DueMessage, ReleaseOptions } from '../../../lib/ports/timers.ts';
+import { type AwsStore, createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import { tailKey, timerShard } from '../../../lib/stores/aws/shared/table-key.ts';
+import { streamPrefix } from '../../../lib/stores/format/object-key.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { batchWith } from '../../support/batches.ts';
 import { type Chance, createChance } from '../chance.ts';
 import { CALM, STORM } from '../faults.ts';

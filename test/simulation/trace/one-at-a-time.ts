@@ -10,19 +10,28 @@ const waiting: (() => void)[] = [];
 /** Orders requests wherever several become ready together. Call before importing the program. */
 export async function separateRequests(): Promise<void> {
   // The start of a commit.
-  wrapExport('lib/aws/publish/commit-stream.ts', 'commitToStream', async (commit, ...args) => {
-    await whenAlone();
-    return await commit(...args);
-  });
+  wrapExport(
+    'lib/stores/aws/publish/commit-stream.ts',
+    'commitToStream',
+    async (commit, ...args) => {
+      await whenAlone();
+      return await commit(...args);
+    },
+  );
 
   // The deletion of released bodies, which runs beside the close of their plan.
-  wrapExport('lib/aws/delayed/delayed-bodies.ts', 'removeBodies', async (remove, ...args) => {
-    await whenAlone();
-    return await remove(...args);
-  });
+  wrapExport(
+    'lib/stores/aws/delayed/delayed-bodies.ts',
+    'removeBodies',
+    async (remove, ...args) => {
+      await whenAlone();
+      return await remove(...args);
+    },
+  );
 
   // The end of a read of a tail, which requests share.
-  const { prototype } = (await import('../../../lib/aws/streams/stream-loader.ts')).StreamLoader;
+  const { prototype } = (await import('../../../lib/stores/aws/streams/stream-loader.ts'))
+    .StreamLoader;
   const { load } = prototype;
   prototype.load = function (name) {
     return load.call(this, name).finally(whenAlone);

@@ -1,10 +1,11 @@
 /** Makes the writes to wake items, slots and a group's hot item that the other scenarios rarely or never make. */
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { encodeHot, groupUpdate } from '../../../lib/aws/groups/group-update.ts';
-import { hotKey } from '../../../lib/aws/shared/table-key.ts';
+
 import { EMPTY_OUTBOX } from '../../../lib/core/dead-letters/outbox.ts';
 import { newGroupState } from '../../../lib/core/groups/group-state.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { encodeHot, groupUpdate } from '../../../lib/stores/aws/groups/group-update.ts';
+import { hotKey } from '../../../lib/stores/aws/shared/table-key.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { type Chance, createChance } from '../chance.ts';
 import { CALM } from '../faults.ts';
 import { createWorld, type Process, type World } from '../world.ts';

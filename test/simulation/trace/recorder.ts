@@ -3,7 +3,7 @@
  * result of a store, and the final items. It adds no `await` to any call, so it changes no order.
  */
 import { hash } from 'node:crypto';
-import type { AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
+import type { AwsStore, createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
 import type { World } from '../world.ts';
 import { wrapExport } from './wrap-export.ts';
 
@@ -22,7 +22,7 @@ let current: Recorder;
 
 /** Call once, before importing the program. */
 export function recordStores(): void {
-  wrapExport('lib/aws/aws-store.ts', 'createAwsStore', (create, options: StoreOptions) =>
+  wrapExport('lib/stores/aws/aws-store.ts', 'createAwsStore', (create, options: StoreOptions) =>
     current.watchResults(create(current.watchOptions(options))),
   );
 }

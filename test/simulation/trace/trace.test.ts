@@ -34,10 +34,12 @@ test('a trace repeats, and a changed program has another', () => {
 });
 
 test('a trace names the code that no run reached', () => {
-  const files = 'lib/aws/read/fill-page.ts,lib/server.ts';
+  const files = 'lib/stores/aws/read/fill-page.ts,lib/server/server.ts';
 
   const { stderr } = trace('--scenario', 'mixed-publishes', '--coverage', files);
 
-  expect(stderr).toMatch(/^not reached: lib\/aws\/read\/fill-page.ts:\d+ .*function fillPage/m);
-  expect(stderr).toContain('not reached: lib/server.ts was never loaded');
+  expect(stderr).toMatch(
+    /^not reached: lib\/stores\/aws\/read\/fill-page.ts:\d+ .*function fillPage/m,
+  );
+  expect(stderr).toContain('not reached: lib/server/server.ts was never loaded');
 });

@@ -3,7 +3,7 @@
  * before the request is sent or after it took effect; the caller cannot tell which. Faults are scripted or seeded.
  */
 import { Readable } from 'node:stream';
-import type { AwsSettings } from '../../../lib/aws/sdk/aws-clients.ts';
+import type { AwsSettings } from '../../../lib/stores/aws/sdk/aws-clients.ts';
 import type { ManualClock } from '../manual-clock.ts';
 
 export type OperationName =

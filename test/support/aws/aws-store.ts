@@ -6,11 +6,11 @@ import { randomUUID } from 'node:crypto';
 import process from 'node:process';
 import { DeleteTableCommand, DynamoDBClient } from '@aws-sdk/client-dynamodb';
 import { CreateBucketCommand, DeleteBucketCommand, S3Client } from '@aws-sdk/client-s3';
-import { type Aws, type AwsOptions, createAws } from '../../../lib/aws/sdk/create-aws.ts';
-import { createTable } from '../../../lib/aws/sdk/store-resources.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { type Aws, type AwsOptions, createAws } from '../../../lib/stores/aws/sdk/create-aws.ts';
+import { createTable } from '../../../lib/stores/aws/sdk/store-resources.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 
 export interface AwsStore extends AsyncDisposable {
   readonly bucket: string;

@@ -1,6 +1,7 @@
 /** Table wrappers that crash or stall a process in the middle of its work. */
-import type { Table } from '../../../lib/aws/shared/table.ts';
+
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
 
 const WRITES = ['update', 'put', 'delete', 'transact', 'deleteMany'] as const;
 

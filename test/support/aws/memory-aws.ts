@@ -1,12 +1,12 @@
 /** The AWS store on an in-memory table and bucket, with its internals exposed to tests. */
 
-import type { PackingLimits } from '../../../lib/aws/aws-context.ts';
-import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
-import type { Objects } from '../../../lib/aws/shared/objects.ts';
-import type { Table } from '../../../lib/aws/shared/table.ts';
 import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import type { PackingLimits } from '../../../lib/stores/aws/aws-context.ts';
+import { type AwsStore, createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import type { Objects } from '../../../lib/stores/aws/shared/objects.ts';
+import type { Table } from '../../../lib/stores/aws/shared/table.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createMemoryObjects, type MemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable, type MemoryTable } from '../../simulation/memory-table.ts';
 import { START_MS } from '../api.ts';

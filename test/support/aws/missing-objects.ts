@@ -1,9 +1,9 @@
 /** The API on the AWS store in memory, whose objects can be taken away and brought back. */
 import { onTestFinished } from 'vitest';
-import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createAwsContext } from '../../../lib/stores/aws/create-context.ts';
+import { createAwsAudit } from '../../../lib/stores/aws/maintenance/audit-store.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
+import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi } from '../api.ts';

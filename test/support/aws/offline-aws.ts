@@ -1,7 +1,7 @@
 /** The AWS gateway without a service. Unscripted requests get an empty success response. */
-import type { AwsSettings } from '../../../lib/aws/sdk/aws-clients.ts';
-import { type Aws, createAws } from '../../../lib/aws/sdk/create-aws.ts';
-import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import type { AwsSettings } from '../../../lib/stores/aws/sdk/aws-clients.ts';
+import { type Aws, createAws } from '../../../lib/stores/aws/sdk/create-aws.ts';
+import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createManualClock, type ManualClock } from '../manual-clock.ts';
 import { type AwsFaults, createAwsFaults, type Fault } from './aws-faults.ts';
 

@@ -1,6 +1,6 @@
 /** Connects the client library to an in-process API, without a socket. */
 import { type Client, type ConnectOptions, connect } from '../../../lib/client/connect.ts';
-import type { Message } from '../../../lib/client/message.ts';
+import type { Message } from '../../../lib/client/shared/message.ts';
 import type { Api } from '../api.ts';
 import { createPromptTimer } from './client-timers.ts';
 import { IS_NODE_TRANSPORT, startBridge } from './socket-bridge.ts';

@@ -1,10 +1,10 @@
 /** Helpers for group tests that use the client library. */
 import { onTestFinished } from 'vitest';
 import type { Client } from '../../../lib/client/connect.ts';
-import type { Group } from '../../../lib/client/group.ts';
-import type { MemberOptions } from '../../../lib/client/member.ts';
-import type { DeliveredMessage } from '../../../lib/client/received.ts';
-import type { Handler, HandlerOptions } from '../../../lib/client/work.ts';
+import type { Group } from '../../../lib/client/resources/group.ts';
+import type { MemberOptions } from '../../../lib/client/work/member.ts';
+import type { DeliveredMessage } from '../../../lib/client/work/received.ts';
+import type { Handler, HandlerOptions } from '../../../lib/client/work/work.ts';
 
 export const groupOf = (client: Client) => client.group({ stream: 's', name: 'g' });
 

@@ -1,5 +1,5 @@
 /** Client timers that never wait for real time. */
-import type { Timer } from '../../../lib/client/timer.ts';
+import type { Timer } from '../../../lib/client/shared/timer.ts';
 import type { ManualClock } from '../manual-clock.ts';
 
 /** Separates back-off, `Retry-After` and linger (shorter) from heartbeats and other limits (longer). */

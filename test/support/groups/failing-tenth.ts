@@ -5,7 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished, vi } from 'vitest';
 import { type Client, type Group, Nack, type Queue } from '../../../lib/client/connect.ts';
-import { PACK_BYTES_MIN } from '../../../lib/embedded/segments/segment-table.ts';
+import { PACK_BYTES_MIN } from '../../../lib/stores/embedded/segments/segment-table.ts';
 import { runCli } from '../cli.ts';
 import { IS_FULL } from '../full-run.ts';
 import { endpoint, SECRET } from '../push/calls.ts';

@@ -5,7 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import type { Handler } from '../../../lib/client/work.ts';
+import type { Handler } from '../../../lib/client/work/work.ts';
 import { range } from '../read/read-steps.ts';
 import {
   type ServerProcess,

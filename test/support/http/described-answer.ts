@@ -1,11 +1,11 @@
 /** Checks a response's status, headers, content type and fields against the OpenAPI document. */
-import { ROUTES } from '../../../lib/http/app.ts';
+import { ROUTES } from '../../../lib/protocols/http/app.ts';
 import type {
   DescribedOperation,
   HeaderObject,
   ResponseObject,
-} from '../../../lib/http/openapi/api-document.ts';
-import { buildDocument } from '../../../lib/http/openapi/build-document.ts';
+} from '../../../lib/protocols/http/openapi/api-document.ts';
+import { buildDocument } from '../../../lib/protocols/http/openapi/build-document.ts';
 import type { Answer } from '../api.ts';
 import { schemaFaults } from './json-schema.ts';
 

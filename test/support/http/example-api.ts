@@ -1,5 +1,5 @@
 /** The fixture that the examples in the OpenAPI document assume. The costly parts exist only for routes that use them. */
-import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
+import { examplePath } from '../../../lib/protocols/http/openapi/curl-sample.ts';
 import { holdExample } from '../delayed-steps.ts';
 import { createApiOn, storeFor } from '../faulty-api.ts';
 import { claimExample } from '../groups/group-steps.ts';

@@ -1,7 +1,11 @@
 /** Gives the application the interface of `fetch`, for tests that need no socket. */
-import { createApp } from '../../../lib/http/app.ts';
-import { toPieces } from '../../../lib/http/read/live-body.ts';
-import { type LiveBody, piecesOf, type WriteEvent } from '../../../lib/http/shared/response.ts';
+import { createApp } from '../../../lib/protocols/http/app.ts';
+import { toPieces } from '../../../lib/protocols/http/read/live-body.ts';
+import {
+  type LiveBody,
+  piecesOf,
+  type WriteEvent,
+} from '../../../lib/protocols/http/shared/response.ts';
 import { linkAbort } from '../../../lib/wire/linked-abort.ts';
 
 export function createFetchApp(http) {

@@ -2,7 +2,7 @@
  * Validates a value against the subset of JSON Schema that the OpenAPI document uses. Unknown keywords are errors.
  * Unlike standard JSON Schema, it rejects undeclared fields, because responses must be fully described.
  */
-import type { ApiDocument, JsonSchema } from '../../../lib/http/openapi/api-document.ts';
+import type { ApiDocument, JsonSchema } from '../../../lib/protocols/http/openapi/api-document.ts';
 
 interface Place {
   readonly document: ApiDocument;

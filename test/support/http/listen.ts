@@ -1,5 +1,5 @@
 /** Serves an API on a loopback socket. */
-import { startServing } from '../../../lib/http/server/serve.ts';
+import { startServing } from '../../../lib/protocols/http/server/serve.ts';
 import type { LocalApi } from '../api.ts';
 
 export interface Listening extends AsyncDisposable {

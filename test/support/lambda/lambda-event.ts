@@ -1,6 +1,6 @@
 /** Converts requests to Lambda events in payload format 2.0. */
 import type { IncomingMessage } from 'node:http';
-import type { HttpEvent } from '../../../lib/http/lambda/http-event.ts';
+import type { HttpEvent } from '../../../lib/protocols/http/lambda/http-event.ts';
 
 export interface EventOptions {
   readonly body: Buffer;

@@ -10,8 +10,8 @@ import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { RuntimeContext, StreamHandler } from '../../../functions/runtime.ts';
-import type { BufferedResponse } from '../../../lib/http/lambda/buffered-response.ts';
-import type { HttpEvent } from '../../../lib/http/lambda/http-event.ts';
+import type { BufferedResponse } from '../../../lib/protocols/http/lambda/buffered-response.ts';
+import type { HttpEvent } from '../../../lib/protocols/http/lambda/http-event.ts';
 import { createEvent, decodedPath } from './lambda-event.ts';
 import { createRuntimeStream, HttpResponseStream } from './lambda-stream.ts';
 

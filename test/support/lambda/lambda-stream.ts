@@ -3,7 +3,10 @@
  * without a write loses it. Chunks other than strings, `Buffer` and plain `Uint8Array` are serialised as JSON.
  */
 import type { ServerResponse } from 'node:http';
-import type { ResponseHead, ResponseStream } from '../../../lib/http/lambda/streamed-response.ts';
+import type {
+  ResponseHead,
+  ResponseStream,
+} from '../../../lib/protocols/http/lambda/streamed-response.ts';
 
 export interface RuntimeStream extends ResponseStream {
   readonly writableEnded: boolean;

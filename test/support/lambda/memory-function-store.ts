@@ -1,9 +1,9 @@
 /** An in-memory store for the function bundles, so one process represents all instances. */
 import type { FunctionStore, StoreOptions } from '../../../functions/store.ts';
-import { createAwsStore } from '../../../lib/aws/aws-store.ts';
-import { openMemory } from '../../../lib/embedded/embedded-store.ts';
-import { createLocalWaker } from '../../../lib/process/local-waker.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { createAwsStore } from '../../../lib/stores/aws/aws-store.ts';
+import { openMemory } from '../../../lib/stores/embedded/embedded-store.ts';
+import { createLocalWaker } from '../../../lib/system/local-waker.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 
 export async function openStore(options: StoreOptions): Promise<FunctionStore> {
   // A test can set this global to give several instances one table and bucket.

@@ -1,5 +1,5 @@
 /** Converts a client publisher's results to comparable values. */
-import { ClientError } from '../../../lib/client/client-error.ts';
+import { ClientError } from '../../../lib/client/shared/client-error.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 
 /** A failure without side effects. */

@@ -4,10 +4,10 @@ import { createServer, type IncomingHttpHeaders, type ServerResponse } from 'nod
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
-import { createPushCaller, type PushConfig } from '../../../lib/config/push-config.ts';
 import type { PushTarget } from '../../../lib/core/push/target.ts';
 import type { PushCall } from '../../../lib/ports/push-caller.ts';
-import { createSystemClock } from '../../../lib/process/system-clock.ts';
+import { createPushCaller, type PushConfig } from '../../../lib/server/config/push-config.ts';
+import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';
 
 export const SECRET = `whsec_${Buffer.alloc(32, 7).toString('base64')}`;

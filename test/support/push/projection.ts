@@ -1,7 +1,7 @@
 /** The group of the manual's projection on a real server, with three deposits of one key that sum to 123. */
 import { expect, onTestFinished } from 'vitest';
-import { startServer } from '../../../lib/cli/start-server.ts';
 import { type Client, connect } from '../../../lib/client/connect.ts';
+import { startServer } from '../../../lib/testing/start-server.ts';
 import { endpoint, SECRET } from './calls.ts';
 
 /** Returns the JSON text of the response to an SQS event. Rejects like a function that throws. */

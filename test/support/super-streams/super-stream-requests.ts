@@ -1,5 +1,5 @@
 /** One request for each status of the super stream routes. Assumes super stream `o`, with a publisher at epoch 5. */
-import { READ_FORMATS } from '../../../lib/http/read/read-format.ts';
+import { READ_FORMATS } from '../../../lib/protocols/http/read/read-format.ts';
 import type { Api, CallOptions } from '../api.ts';
 import { numbered } from '../publish/publish-steps.ts';
 

@@ -1,7 +1,7 @@
 /** Groups and delayed messages on the deployed functions, with their real roles and the real clock. */
 import { expect, test } from 'vitest';
 import { streamId } from '../../../../lib/core/log/ids.ts';
-import { streamPrefix } from '../../../../lib/format/object-key.ts';
+import { streamPrefix } from '../../../../lib/stores/format/object-key.ts';
 import { heldIn } from '../../../support/delayed-steps.ts';
 import {
   ack,

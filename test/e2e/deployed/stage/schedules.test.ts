@@ -1,12 +1,12 @@
 /** Invokes the scheduled functions on work that became due hours ago. */
 import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { openAws } from '../../../../lib/aws/open-aws.ts';
 import { offset, streamId } from '../../../../lib/core/log/ids.ts';
-import { streamPrefix } from '../../../../lib/format/object-key.ts';
-import { createPrometheusMeter } from '../../../../lib/http/system/prometheus-meter.ts';
-import { createSystemClock } from '../../../../lib/process/system-clock.ts';
-import { createSystemRandom } from '../../../../lib/process/system-random.ts';
+import { openAws } from '../../../../lib/stores/aws/open-aws.ts';
+import { streamPrefix } from '../../../../lib/stores/format/object-key.ts';
+import { createPrometheusMeter } from '../../../../lib/system/prometheus-meter.ts';
+import { createSystemClock } from '../../../../lib/system/system-clock.ts';
+import { createSystemRandom } from '../../../../lib/system/system-random.ts';
 import { ownerOf, STACK } from '../../../../scripts/local/deploy.ts';
 import { batchOf, streamName } from '../../../support/batches.ts';
 import { createStream, readTexts, STREAM } from '../../../support/publish/publish-steps.ts';

@@ -1,0 +1,150 @@
+/** Turns the function that `work` takes into a push target: a Lambda handler or a webhook (SPEC LR15, LR16). */
+
+import { asFields } from '../../wire/fields.ts';
+import type { DeliveryTools } from '../publish/publish-delivery.ts';
+import { invalid } from '../shared/client-error.ts';
+import { normalize, warnOnConsole } from '../shared/options.ts';
+import { checkIncoming, requireSchema, type Schema } from '../shared/schema.ts';
+import { lambdaGuard } from '../work/abandoned-work.ts';
+import { BlockedQueue, isRepeatedFailure } from '../work/blocked-queue.ts';
+import { HandlerTimeout } from '../work/handler-timeout.ts';
+import { requireConcurrency } from '../work/slots.ts';
+import { failureWarner, type Handler, rejectFailureSetting } from '../work/work.ts';
+import { type NodeRequest, type NodeResponse, serveNode } from './node-webhook.ts';
+import { decodeEvent, type PushedCall, type PushSource } from './pushed-call.ts';
+import {
+  type CallLimits,
+  type PushHandlerOptions,
+  type PushResult,
+  workOffCall,
+} from './pushed-work.ts';
+import {
+  misconfigured,
+  readWebhook,
+  signingKeysOf,
+  type WebhookRequest,
+  type WebhookSecret,
+} from './webhook.ts';
+
+/** Assignable to the `SQSHandler` of `@types/aws-lambda`. */
+export type LambdaHandler = (
+  event: unknown,
+  context?: { getRemainingTimeInMillis?(): number },
+) => Promise<PushResult>;
+
+export interface WebhookOptions extends PushHandlerOptions {
+  /** The target's `whsec_…` key, or several during a rotation. A missing or empty one is an error. */
+  readonly secret: WebhookSecret;
+}
+
+export interface LazyWebhookOptions extends PushHandlerOptions {
+  /** A function is called for each request, so a build does not need the key. */
+  readonly secret: WebhookSecret | (() => WebhookSecret | Promise<WebhookSecret>);
+}
+
+// The type parameter keeps a function of only a `Request` assignable. Frameworks infer from the last signature.
+export interface Webhook {
+  /** For `node:http`, Express and Fastify. It sends the response. */
+  <Given extends NodeRequest>(request: Given, response: NodeResponse): Promise<unknown>;
+  /** Send the whole response, because its body lists the failed messages. */
+  (request: Request): Promise<Response>;
+}
+
+const BODY_USED =
+  "the request's body was read before webhook(), which needs its bytes; add the route before express.json(), or turn off the route's body parser";
+const NO_SECRET = "the secret function of webhook() must return the push target's whsec_… key";
+
+function isWebRequest(request: unknown): request is Request {
+  return typeof asFields(asFields(request)['headers'])['get'] === 'function';
+}
+
+type MessageSource = PushSource & Pick<DeliveryTools, 'retrying' | 'warn'>;
+
+export class Handlers<Payload = unknown> {
+  protected readonly schema: Schema | undefined;
+  readonly #source: MessageSource;
+
+  constructor(source: MessageSource, schema?: Schema) {
+    this.schema = requireSchema(schema);
+    this.#source = source;
+  }
+
+  /** A Lambda handler for pushed batches, which reports each message by itself. It sends no request. On Lambda, it may end a process whose handler ignores the timeout's signal. */
+  handler(handler: Handler<Payload>, options: PushHandlerOptions = {}): LambdaHandler {
+    const { retrying, warn = warnOnConsole } = this.#source;
+    const settings = normalize.handler(options);
+    const run = this.#runner(this.validating(handler, 'handler'), settings);
+    return async (event, context) =>
+      await run(decodeEvent(event, this.#source), {
+        remainingMs: context?.getRemainingTimeInMillis?.(),
+        guard: lambdaGuard(retrying.timer, warn),
+      });
+  }
+
+  /** Also takes a function as `secret`. */
+  webhook(handler: Handler<Payload>, options: LazyWebhookOptions): Webhook;
+  /** Like {@link handler}, for a URL target. A request without a valid, recent signature gets 401. */
+  webhook(handler: Handler<Payload>, options: WebhookOptions): Webhook;
+  webhook(handler: Handler<Payload>, options: LazyWebhookOptions): Webhook {
+    const { warn = warnOnConsole } = this.#source;
+    const { secret, ...settings } = normalize.webhook(options);
+    const source = typeof secret === 'function' ? secret : signingKeysOf(secret);
+    const run = this.#runner(this.validating(handler, 'webhook'), settings);
+    const answer = async (request: WebhookRequest): Promise<Response> => {
+      if (request.bodyUsed) return misconfigured(BODY_USED, warn);
+      let keys: readonly Uint8Array[];
+      try {
+        keys = typeof source === 'function' ? signingKeysOf(await source()) : source;
+      } catch (error) {
+        return misconfigured(NO_SECRET, warn, error);
+      }
+      const call = await readWebhook(request, keys, this.#source);
+      return 'messages' in call ? Response.json(await run(call, { signal: request.signal })) : call;
+    };
+    const hook = async (request: Request | NodeRequest, response?: NodeResponse) =>
+      await (isWebRequest(request)
+        ? answer(request)
+        : serveNode(request, response, { answer, warn }));
+    return hook as Webhook;
+  }
+
+  /** Applies the schema to each message before the handler gets it. */
+  protected validating(typed: Handler<Payload>, method: string): Handler {
+    if (typeof typed !== 'function')
+      throw invalid('handler', `the first argument of ${method}() must be a function`);
+    const { schema } = this;
+    const handler = typed as Handler;
+    if (schema === undefined) return handler;
+    return async (message, context) => {
+      const nack = await checkIncoming(schema, message, this.#source);
+      if (nack) throw nack;
+      // A timeout during the validation has already failed the message.
+      const { signal } = context;
+      if (method !== 'work' || signal.reason instanceof HandlerTimeout) signal.throwIfAborted();
+      return handler(message, context);
+    };
+  }
+
+  #runner(
+    handler: Handler,
+    { concurrency = 1, onFailure = failureWarner(this.#source) }: PushHandlerOptions,
+  ): (call: PushedCall, limits: CallLimits) => Promise<PushResult> {
+    requireConcurrency(concurrency);
+    rejectFailureSetting(onFailure);
+    const { retrying, warn = warnOnConsole } = this.#source;
+    const blockedQueue = new BlockedQueue(this.#source);
+    const options = { concurrency, warn, timer: retrying.timer };
+    return (call, limits) => {
+      const isSingleActiveQueue = call.isSingleActive && call.group === undefined;
+      return workOffCall(call, handler, {
+        ...options,
+        ...limits,
+        onFailure(error, message) {
+          if (isSingleActiveQueue && isRepeatedFailure(error, message))
+            blockedQueue.reportToTarget(error, message);
+          onFailure?.(error, message);
+        },
+      });
+    };
+  }
+}

@@ -1,0 +1,224 @@
+/**
+ * Reads pages from a position to the tail, prefetching at least one page. Resumes after connection failures without
+ * duplicating or skipping messages.
+ */
+
+import { linkAbort } from '../../wire/linked-abort.ts';
+import { READ_LIMIT_MAX } from '../../wire/request-limits.ts';
+import type { DateLike } from '../publish/outgoing-delay.ts';
+import type { Message } from '../shared/message.ts';
+import type { Warn } from '../shared/options.ts';
+import { letRequestsLeave } from '../shared/timer.ts';
+import type { ReadFilterOptions } from './filter.ts';
+import type { Gap, Page, PageQuery } from './page.ts';
+import { type AheadTools, PagesAhead } from './pages-ahead.ts';
+import { type Position, writePosition } from './position.ts';
+
+/** The service stores no offset for such a consumer (SPEC C5). */
+const NEVER_STORED_PREFIX = 'amq.ctag-';
+
+export interface StartOptions extends ReadFilterOptions {
+  readonly stream: string;
+  /** `first` by default. A count such as -100 applies before `key` and `filter`. */
+  readonly from?: Position;
+  /** Starts at the newest messages that match `key` and `filter`, this many of them. `from` is then the lower bound. */
+  readonly newest?: number;
+  /** Reads as this consumer: without `from` it starts at the offset that is stored for it. */
+  readonly consumer?: string;
+  /** Advances the consumer's stored offset to this value before reading. */
+  readonly commit?: number;
+  /** The `generation` of the page that `commit` refers to. */
+  readonly generation?: number;
+  /** Prefers the consumer's stored offset, using `from` only when there is none. A relative `from` is then stored. */
+  readonly track?: boolean;
+  /** Where a consumer without a stored offset starts; `first` by default. */
+  readonly fromDefault?: Position;
+  /** Called before the first message after a gap. Without it, a gap fails with `offset_trimmed`. */
+  readonly onGap?: (gap: Gap) => void;
+  /** The `sourceId` that was saved with `from` or `commit`, so that a restore since then is noticed. */
+  readonly sourceId?: string | undefined;
+  /**
+   * By default, an offset past the tail starts at the tail, and one that a restore has lost goes back to the restore
+   * point with a warning. With `error`, they fail with `offset_past_tail` and `stream_restored`.
+   */
+  readonly onFuture?: 'clamp' | 'error';
+  /** Fails with `stream_recreated` unless the stream has this id. */
+  readonly ifStreamId?: string;
+  /**
+   * Page size, 4 MiB at most. With it, two pages are in memory at a time. The default is 1 MiB, or 4 MiB that arrive
+   * compressed; on AWS, up to eight of those are then requested ahead, and stay compressed until they are read.
+   */
+  readonly pageBytes?: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface ReadOptions extends StartOptions {
+  /** Maximum messages across all pages. */
+  readonly limit?: number;
+  /** Ends before the first message of this time or later: milliseconds, RFC 3339 or a Date. */
+  readonly until?: number | string | DateLike;
+  /** Ends before this offset. With `newest`, pass the oldest offset of a page to get the page before it. */
+  readonly before?: number | undefined;
+}
+
+export interface ReportsGeneration {
+  readonly onGeneration?: (generation: number) => void;
+  readonly onSource?: (sourceId: string) => void;
+}
+
+interface ReportsWarnings {
+  readonly warn?: Warn | undefined;
+}
+
+interface ReadsAhead {
+  /** Without it, only the next page is prefetched. */
+  readonly aheadTools?: AheadTools;
+}
+
+export type LoadPage = (query: PageQuery, signal: AbortSignal) => Promise<Page>;
+
+/** Advanced before a message is yielded, so a reconnect never repeats it. */
+export interface ReadCursor {
+  /** Undefined to start at the consumer's stored offset. */
+  from: number | string | undefined;
+  /** Undefined until the first response. */
+  streamId: string | undefined;
+  /** The last that a response stated. */
+  sourceId?: string | undefined;
+}
+
+/** Each page repeats a warning. With a function of its own, every reader reports it once. */
+export function withOwnWarnings<Options>(options: Options, warn: Warn | undefined): Options {
+  return { ...options, warn: (message: string) => warn?.(message) };
+}
+
+export function startOf({ from, consumer, sourceId }: StartOptions): ReadCursor {
+  return {
+    from: writePosition('from', from) ?? (consumer === undefined ? 'first' : undefined),
+    streamId: undefined,
+    sourceId,
+  };
+}
+
+/** Only the first request names the consumer. Later ones use the cursor. */
+export function pageQuery(
+  options: ReadOptions & ReportsWarnings & Pick<PageQuery, 'isSuperStream'>,
+  cursor: ReadCursor,
+): PageQuery {
+  const { from, streamId, sourceId } = cursor;
+  const { stream, onGap, onFuture = 'clamp', until, pageBytes } = options;
+  const { filter, match, matchUnfiltered, key } = options;
+  return {
+    stream,
+    isSuperStream: options.isSuperStream,
+    filter,
+    match,
+    matchUnfiltered,
+    ...(key !== undefined && { key }),
+    from,
+    streamId: streamId ?? options.ifStreamId,
+    sourceId,
+    followsRestore: onFuture !== 'error',
+    onGap: onGap === undefined ? 'error' : 'continue',
+    // Clamping an offset that the server returned would move the reader back.
+    onFuture: streamId === undefined ? onFuture : 'error',
+    bytesMax: pageBytes,
+    until: writePosition('until', typeof until === 'number' ? Math.ceil(until) : until),
+    before: options.before,
+    warn: options.warn,
+    ...(streamId === undefined && consumerQuery(options)),
+  };
+}
+
+export function firstQuery(options: ReadOptions): PageQuery {
+  return pageQuery(options, startOf(options));
+}
+
+function consumerQuery({ consumer, commit, generation, track, fromDefault }: StartOptions) {
+  return {
+    consumer,
+    commit,
+    generation,
+    track,
+    fromDefault: writePosition('fromDefault', fromDefault),
+  };
+}
+
+/** Stores a new consumer's relative start before its first page, because a restart would resolve it to a later offset (SPEC C10). */
+export async function loadTracked(
+  load: LoadPage,
+  query: PageQuery,
+  signal: AbortSignal,
+): Promise<Page> {
+  const page = await load(query, signal);
+  if (!page.hasRelativeStart || query.consumer?.startsWith(NEVER_STORED_PREFIX)) return page;
+  const { gap, start, generation, streamId, sourceId } = page;
+  // The page is read again, because another reader with this name may have stored its start first.
+  return await load(
+    { ...query, commit: gap?.requested ?? start, generation, streamId, sourceId },
+    signal,
+  );
+}
+
+export async function* readPages(
+  load: LoadPage,
+  options: ReadOptions & ReportsGeneration & ReadsAhead & { readonly signal: AbortSignal },
+  cursor: ReadCursor = startOf(options),
+): AsyncGenerator<Page, void, void> {
+  const abort = linkAbort(options.signal);
+  let left = options.limit ?? Number.POSITIVE_INFINITY;
+  let { sourceId } = cursor;
+  const ahead = pagesAheadOf(load, options, abort.signal);
+  const loadAt = (place: ReadCursor, previous?: Page) => {
+    const query = { ...pageQuery(options, place), limit: Math.min(left, READ_LIMIT_MAX) };
+    if (ahead && previous) return ahead.after(previous, query, left);
+    return query.track ? loadTracked(load, query, abort.signal) : load(query, abort.signal);
+  };
+  try {
+    let prefetch: Promise<Page> | undefined = left > 0 ? loadAt(cursor) : undefined;
+    while (prefetch !== undefined) {
+      const page: Page = await prefetch;
+      if (page.generation !== undefined) options.onGeneration?.(page.generation);
+      left -= page.count;
+      sourceId = page.sourceId ?? sourceId;
+      if (sourceId !== undefined) options.onSource?.(sourceId);
+      const behind = { from: page.next, streamId: page.streamId, sourceId };
+      prefetch = isLast(page, left, options) ? undefined : loadAt(behind, page);
+      // Prevents an unhandled rejection. The error is thrown when the page is awaited.
+      prefetch?.catch(() => undefined);
+      // Otherwise a caller that processes the page synchronously would delay the prefetch until it is done.
+      if (prefetch !== undefined) await letRequestsLeave();
+      if (page.gap !== undefined) options.onGap?.(page.gap);
+      yield page;
+    }
+  } finally {
+    abort.end();
+  }
+}
+
+/** A caller that sets the size of pages expects two of them in memory. */
+function pagesAheadOf(
+  load: LoadPage,
+  { aheadTools, pageBytes }: ReadOptions & ReadsAhead,
+  signal: AbortSignal,
+): PagesAhead | undefined {
+  if (aheadTools === undefined || pageBytes !== undefined) return undefined;
+  return new PagesAhead(aheadTools, { load, signal });
+}
+
+/** A page that makes no progress before the tail has reached `until`. */
+function isLast(
+  { count, gap, isUpToDate, start, next }: Page,
+  left: number,
+  { before = Number.POSITIVE_INFINITY }: ReadOptions,
+): boolean {
+  const isStuck = count === 0 && gap === undefined && next === start;
+  return isUpToDate || left <= 0 || next >= before || isStuck;
+}
+
+export async function* readMessages(
+  load: LoadPage,
+  options: ReadOptions & { readonly signal: AbortSignal },
+): AsyncGenerator<Message, void, void> {
+  for await (const page of readPages(load, options)) yield* page.messages;
+}

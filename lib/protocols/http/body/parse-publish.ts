@@ -1,0 +1,91 @@
+/** Selects the publish body parser by content type. */
+
+import { LogError } from '../../../services/shared/log-error.ts';
+import { MESSAGES_TYPE } from '../../../wire/frame.ts';
+import { REQUEST_BYTES_MAX } from '../../../wire/request-limits.ts';
+import type { Warnings } from '../shared/warnings.ts';
+import { parseBinaryBatch } from './binary-batch.ts';
+import { hasEventHeaders, parseBinaryEvent } from './binary-event.ts';
+import { skipBatch } from './copied-publish.ts';
+import { decodeJsonBody } from './json-body.ts';
+import { isEnvelope, parseJsonPublish } from './json-envelope.ts';
+import { parseJsonEvent, parseJsonEvents } from './json-event.ts';
+import { parseMessageLines, parseNdjson } from './line-messages.ts';
+import { refuseMessageObject } from './plain-json.ts';
+import { PublishBuilder, type PublishContext } from './publish-builder.ts';
+import type { ParsedPublish } from './publish-options.ts';
+import { essence } from './read-body.ts';
+import { withTrace } from './trace-headers.ts';
+
+const JSON_PARSERS = new Map<string, (body: Uint8Array, builder: PublishBuilder) => ParsedPublish>([
+  ['application/json', parseJsonPublish],
+  [`${MESSAGES_TYPE}+ndjson`, parseMessageLines],
+  ['application/cloudevents+json', parseJsonEvent],
+  ['application/cloudevents-batch+json', parseJsonEvents],
+]);
+
+const JSON_LINES_TYPE = /^application\/(?:x-)?(?:ndjson|jsonl|json-?lines)$/;
+
+/** No type, or the default of `curl -d`: treated as one text message. */
+const UNTYPED = new Set(['', 'application/x-www-form-urlencoded']);
+export const TEXT_TYPE = 'text/plain; charset=utf-8';
+
+export function parsePublish(body: Uint8Array, context: PublishContext): ParsedPublish {
+  const { skip_through: skipped } = context.query;
+  if (skipped !== undefined) return { built: skipBatch(body, skipped, context.query), options: {} };
+  const declared = context.headers.get('content-type') ?? '';
+  const type = essence(declared);
+  const [isStructured, hasAttributes] = [
+    type.startsWith(EVENT_TYPES),
+    hasEventHeaders(context.headers),
+  ];
+  const parsed =
+    hasAttributes && !isStructured && !context.query.raw
+      ? parseBinaryEvent(body, { ...context, contentType: declared })
+      : parseByType(body, context, { declared, type });
+  const { built, options } = parsed;
+  const batch = withTrace(built.batch, context, isStructured || hasAttributes);
+  return batch === built.batch ? parsed : { built: { ...built, batch }, options };
+}
+
+function parseByType(
+  body: Uint8Array,
+  context: PublishContext,
+  { declared, type }: Record<'declared' | 'type', string>,
+): ParsedPublish {
+  const builder = new PublishBuilder(context);
+  if (!context.query.raw) {
+    if (type === MESSAGES_TYPE) return parseBinaryBatch(body, builder);
+    const parse = JSON_PARSERS.get(type) ?? (JSON_LINES_TYPE.test(type) ? parseNdjson : undefined);
+    if (parse !== undefined) return parse(decodeJsonBody(body, REQUEST_BYTES_MAX), builder);
+    rejectEventFormat(type);
+  }
+  const contentType = UNTYPED.has(type) ? TEXT_TYPE : declared;
+  builder.add({ body, contentType, isJson: false }, 'the message');
+  if (!context.query.raw) checkUntypedBody(body, contentType, builder.warnings);
+  return { built: builder.finish(), options: {} };
+}
+
+/** Warns if a body stored as one text message is an envelope, and refuses a message object (SPEC IN4, IN24). */
+export function checkUntypedBody(body: Uint8Array, contentType: string, warnings: Warnings): void {
+  if (essence(contentType) !== 'text/plain') return;
+  refuseMessageObject(body, 'the message');
+  if (!isEnvelope(body)) return;
+  warnings.add(
+    'envelope_stored_as_text',
+    'Content-Type',
+    'the body was stored as one text message; send Content-Type: application/json to publish its "messages", or add ?raw=true',
+  );
+}
+
+/** Prefix of the structured-mode types, which ignore `ce-` headers. */
+const EVENT_TYPES = 'application/cloudevents';
+
+/** Formats such as Avro would be stored as bytes and not be readable as events. */
+function rejectEventFormat(type: string): void {
+  if (!type.startsWith(EVENT_TYPES)) return;
+  throw new LogError(
+    `CloudEvents format ${type} is not supported; send application/cloudevents+json or -batch+json, or add ?raw=true to store the body unparsed`,
+    { code: 'unsupported_media_type', details: { field: 'Content-Type' } },
+  );
+}

@@ -1,0 +1,83 @@
+/** Fails a publish to several destinations unless each of them has taken its messages (SPEC X8, SS5). */
+
+import {
+  isDiskFailure,
+  isDiskFull,
+  StoreError,
+  tableRefusalOf,
+} from '../../../ports/store-error.ts';
+import type {
+  ExchangeResult,
+  RoutedOutcome,
+} from '../../../services/exchanges/publish-to-exchange.ts';
+import { type ErrorDetails, LogError } from '../../../services/shared/log-error.ts';
+import type { ErrorCode, SideEffects } from '../../../wire/error-codes.ts';
+import { CODE_OF_STORE, storeDetail } from '../shared/problem.ts';
+
+type Outcome = RoutedOutcome['outcome'];
+type FailedOutcome = Extract<Outcome, { kind: 'rejected' | 'failed' }>;
+
+interface Failure {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly side_effects: SideEffects;
+}
+
+export function serializeFailure(outcome: FailedOutcome): Failure {
+  if (outcome.kind === 'failed') return failureOf(outcome.error);
+  const { code, messageWithHint: message, sideEffects } = outcome.reason;
+  return { code, message, side_effects: sideEffects };
+}
+
+function failureOf(error: unknown): Failure {
+  const isStoreError = error instanceof StoreError;
+  const sideEffects: SideEffects = isStoreError ? error.sideEffects : 'possible';
+  return {
+    code: isStoreError ? CODE_OF_STORE[error.kind] : 'internal',
+    message:
+      tableRefusalOf(error)?.message ??
+      storeDetail({
+        sideEffects,
+        isDiskFull: isDiskFull(error),
+        isDiskFailure: isDiskFailure(error),
+      }),
+    side_effects: sideEffects,
+  };
+}
+
+const REPEATED = { named: 'publisher and ids', keyed: 'idempotency keys', valued: 'values' };
+
+interface Published {
+  /** Each has the name that the caller may see. */
+  readonly outcomes: readonly { readonly name: string; readonly outcome: Outcome }[];
+  readonly repeatable: ExchangeResult['repeatable'];
+  /** The outcome of each destination, as the problem lists it. */
+  readonly details: ErrorDetails;
+}
+
+export function requireAllTaken({ outcomes, repeatable, details }: Published): void {
+  const failures = outcomes.flatMap(({ name, outcome }) =>
+    outcome.kind === 'failed' || outcome.kind === 'rejected'
+      ? { name, ...serializeFailure(outcome) }
+      : [],
+  );
+  // A full queue may dead-letter the messages of each attempt (SPEC Q5).
+  const full = failures.find(({ code }) => code === 'queue_full');
+  const failure = full ?? failures[0];
+  if (failure === undefined) return;
+  const mayBeStored =
+    failures.length < outcomes.length || failures.some((one) => one.side_effects === 'possible');
+  const advice = mayBeStored ? `; ${repeatAdvice(repeatable)}` : '';
+  throw new LogError(`${failure.name}: ${failure.message}${advice}`, {
+    code: failure.code,
+    details,
+    sideEffects: mayBeStored ? 'possible' : 'none',
+    isFinal: full !== undefined || (mayBeStored && repeatable === 'no'),
+  });
+}
+
+function repeatAdvice(repeatable: Published['repeatable']): string {
+  return repeatable === 'no'
+    ? 'some messages may be stored, so a retry can store duplicates; set an idempotency_key on every message, or publish directly to the destination that failed'
+    : `a retry with the same ${REPEATED[repeatable]} stores only the missing messages`;
+}
