@@ -4,16 +4,12 @@ streams:
 queues:
   - name: unpaid
   - name: jobs
-    max_attempts: 20
-    backoff: { base: 10s, cap: 1h }
-    dead_letter_queue: failed-jobs
-  - name: failed-jobs
 groups:
   - stream: orders
     name: billing
     start: first
     max_in_flight_per_key: 4
-    # Short, so that you can watch an order die. In production, retry for hours like `jobs`.
+    # Short, so that you can watch an order die. In production, retry for hours.
     max_attempts: 2
     backoff: { base: 100ms }
     dead_letter_queue: unpaid
