@@ -1,6 +1,6 @@
 /** Resolves a stage's settings from the defaults, a stages file and `--param` (SPEC DR14). */
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { isMap, isScalar, LineCounter, parseDocument, stringify, visit } from 'yaml';
 import { fileText } from '../core/text.ts';
 import { UsageError } from '../core/usage-error.ts';
@@ -81,6 +81,7 @@ function asUsageError(error: unknown): unknown {
 
 function readSections(path: string | undefined): Sections {
   if (path === undefined) return BUILT_IN;
+  if (!existsSync(path)) throw new UsageError(`--stages ${path}: there is no such file`);
   const lineCounter = new LineCounter();
   const document = parseDocument(fileText(readFileSync(path), path), {
     lineCounter,

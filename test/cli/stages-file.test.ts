@@ -67,6 +67,13 @@ test.for(MISTAKES)('DR14: deploy, template and qualify refuse %j', async ([conte
     });
 });
 
+test('DR14: a stages file that does not exist is named with its flag', async () => {
+  expect(await runCli('template --stages missing.yml')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('--stages missing.yml: there is no such file'),
+  });
+});
+
 test.for([
   ['jwks.json', 'jwks: the key set is not valid JSON'],
   ['{"keys":[{"kid":"a","kty":"oct"}]}', 'check it and jwt_algorithms'],
