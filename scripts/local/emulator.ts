@@ -39,6 +39,8 @@ export interface EmulatorOptions {
   readonly auth?: boolean;
   /** A free one by default. */
   readonly port?: number;
+  /** The path of a Python script that runs in place of its program. */
+  readonly launcher?: string;
   /** Cancels the installation. */
   readonly signal?: AbortSignal;
 }
@@ -66,10 +68,12 @@ export function installEmulator(signal?: AbortSignal): Promise<string> {
 export async function startEmulator({
   auth = false,
   port: wanted = 0,
+  launcher,
   signal,
   onLog,
 }: EmulatorOptions = {}): Promise<Emulator> {
-  const command = await installEmulator(signal);
+  const program = await installEmulator(signal);
+  const command = launcher ? join(dirname(program), 'python') : program;
   const port = await freePort(wanted);
   const folder = mkdtempSync(join(tmpdir(), 'varve-emulator-'));
   const logFile = join(folder, 'functions.log');
@@ -79,7 +83,7 @@ export async function startEmulator({
   // The emulator's own worker calls url.parse, which would warn at every cold start.
   const nodeOptions = `--disable-warning=DEP0169 --import=${PROMPT_LOG} --import=${forwardLog}`;
   const wrapperFolder = writeNodeWrapper(folder, nodeOptions);
-  const child = spawn(command, [], {
+  const child = spawn(command, launcher ? [launcher] : [], {
     stdio: ['ignore', 'ignore', 'inherit'],
     env: {
       // Functions run on the first `node` in PATH: the one that runs this.

@@ -90,9 +90,10 @@ export async function expectMassOutage(client: Client, tenants: Tenants, kill: (
   const failedKeys = (kind: Kind) =>
     new Set(eventsOf(kind).flatMap(({ key, calls }) => (calls > 1 ? [key] : []))).size;
   expect([failedKeys('down'), failedKeys('limited')]).toEqual([TENANTS.down, TENANTS.limited]);
-  // A busy machine may still be catching up on the later ones.
-  const beforeKill = healthy.filter(({ sentAt }) => sentAt < SECONDS.kill);
-  expect(beforeKill.filter(({ acceptedAt }) => acceptedAt >= SECONDS.recovery)).toEqual([]);
+  const heldUp = healthy.filter(
+    ({ sentAt, acceptedAt }) => acceptedAt >= Math.max(SECONDS.recovery, sentAt + KILL_SECONDS),
+  );
+  expect(heldUp).toEqual([]);
 }
 
 async function sendEvents(queue: Queue, { events, clock }: Tenants): Promise<void> {
