@@ -50,6 +50,47 @@ describe.each([
     },
   );
 
+  // The pauses of 130 keys end, or only their delays, which leaves the turns fewer rows all along.
+  test.for([true, false])(
+    'PU30 K31: first attempts are on time behind probed retries, with pauses: %s',
+    async (pausesKey) => {
+      const push = pushing({ store });
+      const limited = PAUSED.slice(0, 130);
+      const down = Array.from({ length: 600 }, (_, index) => `down-${index}`);
+      const send = (keys) => push.publish(path, ...keys.map((key) => ({ key, text: key })));
+      const failAll = (failure) => {
+        push.handler = ({ offsets }) => ({
+          kind: 'done',
+          failures: offsets.map((offset) => ({ offset, ...failure })),
+        });
+      };
+      await push.declare(path, { fairness: 'key', backoff: { base: '5s', factor: 6, cap: '10h' } });
+      await push.request(`PUT ${path}/push`, { ...HOOK, batch_size: 1, concurrency: 100 });
+      failAll({ delayMs: 120_000, pausesKey });
+      for (const keys of [limited, limited]) {
+        await send(keys);
+        await push.pass(2_000, 250);
+      }
+      // From here on no call succeeds, so nothing ends the probes.
+      failAll({});
+      await send(down);
+      await push.pass(5_000, 250);
+      push.calls.length = 0;
+      const firstAttempts = () => push.calls.filter(({ attempts }) => attempts[0] === 1);
+
+      await push.pass(110_000, 5_000);
+      expect(firstAttempts()).toEqual([]);
+      await push.pass(7_000, 250);
+
+      expect(
+        firstAttempts()
+          .flatMap(({ texts }) => texts)
+          .sort(),
+      ).toEqual([...limited, ...limited].sort());
+      expect(push.calls.length - firstAttempts().length).toBeLessThan(20);
+    },
+  );
+
   test('K31 K20: a retry frees one key, and the end of the pauses all others, each on its first attempt', async () => {
     const { push, receiver } = await withPausedKeys(2);
     receiver.isLimited = false;

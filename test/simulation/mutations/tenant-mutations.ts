@@ -308,6 +308,26 @@ export const TENANT_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'no-first-attempt-search',
+    what: 'leaves first attempts in the shared index behind probed retries',
+    scenario: 'push-outage',
+    seedsMax: 100,
+    patches: [
+      {
+        file: 'lib/services/push/first-attempt-search.ts',
+        find: '!receipt?.hidesFirstAttempts',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    name: 'probes-hold-first-attempts',
+    what: 'treats a postponed message as a retry that must wait for a probe',
+    scenario: 'push-outage',
+    seedsMax: 100,
+    patches: [{ file: 'lib/core/push/push-picker.ts', find: '!hasFailed(row)', replace: 'false' }],
+  },
+  {
     name: 'no-postponing',
     what: 'leaves the messages of many paused keys in their lines',
     scenario: 'push-outage',

@@ -39,6 +39,8 @@ const KEYS: readonly number[] = [0, 3, 1, 4, 2, HEALTHY];
 const OUTAGE_PUBLISHES = 7;
 /** Longer than any run, with its stalls. */
 const PAUSE_MS = 20 * 86_400_000;
+/** Of the schedule. Waiting for the probes of retries would take more. */
+const ROUNDS_AFTER_PAUSE_MAX = 4;
 const SETTINGS = {
   fairness: 'key',
   max_attempts: 1_000,
@@ -159,9 +161,13 @@ async function finishOutage(stage: OutageStage): Promise<void> {
       'ERRORS_HOLD_FIRST_ATTEMPTS',
       () => entry.name,
     );
-    for (const key of PAUSED) await endPause(instance, stage, key);
+    if (stage.chance.percent(50)) await instance.clock.wait(PAUSE_MS, signal);
+    else for (const key of PAUSED) await endPause(instance, stage, key);
   });
-  await followSchedule(stage, () => stage.untried(() => true).length > 0);
+  const untried = () => stage.untried(() => true);
+  let rounds = 0;
+  await followSchedule(stage, () => untried().length > 0 && rounds++ < ROUNDS_AFTER_PAUSE_MAX);
+  demand(untried().length === 0, 'FIRST_ATTEMPT_BEHIND_RETRIES', () => `${untried()}`);
 
   stage.isRecovered = true;
   await stage.calmly(({ clock }) => clock.wait(2 * PAUSE_MS, signal));

@@ -127,7 +127,9 @@ export class ReceiveProgress {
   received(view: GroupView, delivered?: Received['delivered']): Received {
     const gap = this.#gap;
     return {
-      ...(this.#request.push && { push: pushReceiptOf(view, delivered?.claim) }),
+      ...(this.#request.push && {
+        push: pushReceiptOf(view, delivered?.claim, this.#request.push),
+      }),
       ...(delivered && { delivered }),
       ...(gap && { gap }),
       member: this.member,
