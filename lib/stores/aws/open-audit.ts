@@ -79,7 +79,8 @@ export function openAwsAudit(
     async *repair(undeleteSinceMs) {
       const warning = await servingWarning(own);
       if (warning) warn(warning);
-      const request = { replaces, isRepair: true, isRequired: mustTakeOver };
+      const isDrill = !mustTakeOver && replaces.length === 0;
+      const request = { replaces, isRepair: true, isDrill, isRequired: mustTakeOver };
       if (mustTakeOver) await waitForIdle({ ...own, clock, progress }, request);
       await admitChange(own, request, skipsDamage);
       // First, so that the original deletes nothing while its objects come back.
@@ -112,7 +113,7 @@ export function openAwsAudit(
   };
   async function takeOverOnly(): Promise<readonly string[]> {
     if (replaces.length === 0) return [];
-    const request = { replaces, isRepair: false, isRequired: false };
+    const request = { replaces, isRepair: false, isDrill: false, isRequired: false };
     await admitChange(own, request, skipsDamage);
     const taken = await takeOver(own, request);
     const moves = await adoptBucket(own);

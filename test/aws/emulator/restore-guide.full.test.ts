@@ -216,9 +216,9 @@ test('FD14 FD16: a second restore stops at the wrong source table, and then lose
   await publish(20);
   await succeed(guide('find'), guide('stop'), POINT_IS_NOW);
   const source = await variable('SOURCE');
-  const drill = await shell(guide('drill'));
-  expect(drill.code, 'a drill on a stopped stage').toBe(1);
-  expect(drill.output).not.toContain('repaired:');
+  expect(await succeed(guide('drill')), 'a drill on a stopped stage').toContain(
+    'took nothing over',
+  );
 
   await succeed(`(SOURCE=varve-prod; ${guide('restore')})`);
   await expectRefusal(REPAIR, `served at the restore point, which is ${source}`);

@@ -39,7 +39,9 @@ export interface TakeOverRequest {
   /** The operator's word that these tables no longer serve. It is needed where that cannot be verified. */
   readonly replaces: readonly string[];
   readonly isRepair: boolean;
-  /** This is no drill, so taking nothing over is a failure. */
+  /** The operator has not asked for a takeover, so no table is replaced, however long it has been idle. */
+  readonly isDrill: boolean;
+  /** Taking nothing over is a failure. */
   readonly isRequired: boolean;
 }
 
@@ -197,7 +199,7 @@ function judgeUptime(
   nowMs: number,
 ): Refusal | undefined {
   if (uptime === undefined || nowMs - uptime.seenMs >= IDLE_MS_MIN) return undefined;
-  const reason = `the maintenance of table ${table} ran in the last ten minutes; unless this is a drill, stop its functions and servers, wait ten minutes, and repeat the command`;
+  const reason = `the maintenance of table ${table} ran in the last ten minutes; unless this is a drill, stop its functions and servers, and repeat the command with --take-over`;
   return { ...refused(reason), recentRun: { table, seenMs: uptime.seenMs } };
 }
 
@@ -220,6 +222,9 @@ async function findOwners(
     if (verdict.kind === 'refused') return verdict;
     owners.set(owner, { name: owner, lineage: verdict.lineage });
   }
+  const [replaced] = owners.keys();
+  if (request.isDrill && replaced !== undefined)
+    return refused(`unless this is a drill, add --take-over to replace table ${replaced}`);
   return { kind: 'replace', owners: [...owners.values()] };
 }
 

@@ -147,7 +147,7 @@ export async function auditStanding({
   const standing = await loadStanding(table);
   const kind = 'corrupt';
   if (isUnrepairedCopy(standing, name)) {
-    const what = `table ${name} is a copy of ${standing.storedName} that was never repaired; stop all writers, and run varve audit --repair`;
+    const what = `table ${name} is a copy of ${standing.storedName} that was never repaired; stop all writers, and run varve audit --repair --take-over`;
     return { kind, what };
   }
   const successor =
