@@ -42,7 +42,7 @@ describe('each source file', () => {
     // These defer modules that are slow to load, such as the AWS SDK.
     const others = code.filter(
       ({ path }) =>
-        !/^lib\/(?:cli\/|deploy\/stage\/|.*\/(?:access-config|push-config|open-store|server|console-page)\.ts$)/.test(
+        !/^lib\/(?:cli\/|deploy\/stage\/|(?:server\/(?:server|config\/(?:access-config|push-config|open-store))|protocols\/http\/system\/console-page)\.ts$)/.test(
           path,
         ),
     );
@@ -74,7 +74,7 @@ describe('nothing in the repository', () => {
 describe('determinism', () => {
   const elsewhere = code.filter(
     (file) =>
-      !/^(?:lib\/(?:cli|deploy|stores\/embedded|protocols\/http|system|testing)\/|lib\/(?:server\/server|client\/push\/webhook)\.ts$|functions\/)/.test(
+      !/^(?:lib\/(?:cli|deploy\/(?:cdk|stage)|stores\/embedded|protocols\/http|system|testing)\/|lib\/(?:server\/server|deploy\/(?:stack|template)|client\/push\/webhook)\.ts$|functions\/)/.test(
         file.path,
       ),
   );
