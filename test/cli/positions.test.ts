@@ -16,9 +16,9 @@ beforeAll(async () => {
 });
 
 test.for([
-  ['read s --from 1767225600 --json', 'past the end'],
+  ['read s --from 20261229 --json', 'past the end'],
   ['read s --from 99 --consumer c', 'past the end.*\n.*"c" stores offset 13'],
-  ['groups seek s g 1767225600', 'skips 13 messages.*seek to 0'],
+  ['groups seek s g 20261229', 'skips 13 messages.*seek to 0'],
   ['groups create s h --start 99', 'skips 13 messages'],
 ])('IN20 O19: varve %s warns once', async ([command, text]) => {
   expect(await varve(command)).toMatchObject({

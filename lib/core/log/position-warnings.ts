@@ -20,6 +20,7 @@ export interface Placement extends Start {
 }
 
 const YEAR_10000_MS = 253_402_300_800_000;
+const TIME_FORMS = 'ts: with milliseconds or RFC 3339';
 
 export function farFuture(field: string, ms: number): Misreading | undefined {
   if (ms < YEAR_10000_MS) return undefined;
@@ -27,25 +28,23 @@ export function farFuture(field: string, ms: number): Misreading | undefined {
   return { field, message };
 }
 
-/** For a group, which would skip every message. `next` is the end of its stream. */
+/** No reader is this far ahead of its stream, but a time in seconds or any smaller unit is. */
+const PAST_END_MAX = 1_000_000_000;
+
+/** Such a position would skip every message (SPEC O26). `next` is the end of the stream. */
 export function misreadPosition(
   field: string,
   position: Position,
   next: number,
 ): Misreading | undefined {
   if (position.kind === 'time') return farFuture(field, position.ms);
-  if (position.kind !== 'offset' || position.offset <= Math.max(next, EARLIEST_INTEGER_MS))
-    return undefined;
+  if (position.kind !== 'offset' || position.offset - next < PAST_END_MAX) return undefined;
+  const { offset } = position;
+  const isMs = offset >= EARLIEST_INTEGER_MS && offset < YEAR_10000_MS;
   return {
     field,
-    message: `${field} ${position.offset} is an offset far past the end of the stream; for a time, use ts:${position.offset}, and for the end, use next`,
+    message: `${field} ${offset} is an offset far past the end of the stream; for a time, use ${isMs ? `ts:${offset}` : TIME_FORMS}, and for the end, use next`,
   };
-}
-
-/** For a reader. An integer that is too large for a time still means the end (SPEC O6, O26). */
-export function timeAsOffset(position: Position, next: number): Misreading | undefined {
-  if (position.kind !== 'offset' || position.offset >= YEAR_10000_MS) return undefined;
-  return misreadPosition('from', position, next);
 }
 
 /** `found` is the offset of the time. The times of deleted messages are unknown, except that none is after the newest. */
@@ -75,12 +74,10 @@ export function outsideWarning(
 }
 
 function pastTailWarning(field: string, requested: number): Warning {
-  const isTime = requested >= EARLIEST_INTEGER_MS;
-  const time = isTime ? `ts:${requested}` : 'ts: with milliseconds or RFC 3339';
   return {
     code: 'offset_past_tail',
     field,
-    message: `${field} ${requested} was read as an offset past the end of the stream, so the end was used; for a time, use ${time}`,
+    message: `${field} ${requested} was read as an offset past the end of the stream, so the end was used; for a time, use ${TIME_FORMS}`,
   };
 }
 

@@ -9,7 +9,7 @@ import {
   type TimeOutside,
 } from '../../core/log/position.ts';
 import { describePosition } from '../../core/log/position-syntax.ts';
-import { classifyTime, timeAsOffset } from '../../core/log/position-warnings.ts';
+import { classifyTime, misreadPosition } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { Components } from '../components.ts';
 import { LogError, refuse } from '../shared/log-error.ts';
@@ -40,7 +40,7 @@ export async function locateStart(
   state: StreamState,
   request: StartRequest,
 ): Promise<LocatedStart> {
-  if (request.refusesTimeAsOffset) refuse(timeAsOffset(request.position, state.next));
+  if (request.refusesTimeAsOffset) refuse(misreadPosition('from', request.position, state.next));
   const position = await resolvable(components, state, request.position);
   const start = resolvePosition(position, state);
   if (start.gap !== undefined && request.onGap === 'error') throw offsetTrimmed(start.gap);

@@ -158,7 +158,7 @@ test('C10: the start that another reader stored first wins', async ({ api }) => 
   expect([page.start, await storedOf(api, 'c')]).toEqual([2, 2]);
 });
 
-const PAST_THE_END = [2 ** 53 - 1, 99, 'ts:2999-01-01T00:00:00Z', 'ts:1767225600000000'];
+const PAST_THE_END = [99, 'ts:2999-01-01T00:00:00Z'];
 
 test.for(PAST_THE_END)(
   'C10: follow() does not store the start %s',

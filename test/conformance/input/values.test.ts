@@ -31,16 +31,21 @@ test('IN6: a time as a group’s offset, or in microseconds, is refused', async 
   expect(warned(await get('from=1'))).toEqual([]);
 });
 
-test('O26: a read refuses a time as its offset', async ({ api }) => {
-  const { get, publish } = steps(api);
+test.for([
+  ['seconds', 1_767_225_600, 'ts: with milliseconds'],
+  ['milliseconds', 1_767_225_600_000, 'ts:1767225600000'],
+  ['microseconds', 1_767_225_600_000_000, 'ts: with milliseconds'],
+])('O26: a time in %s is refused as an offset', async ([, from, fix], { api }) => {
+  const { call, get, publish } = steps(api);
   await publish('x');
-  const time = 1_767_225_600_000;
+  const refusal = { status: 400, detail: expect.stringContaining(fix) };
 
   for (const query of ['from', 'newest=1&from', 'consumer=c&from', 'consumer=c&from_default'])
-    expect(await get(`${query}=${time}`), query).toMatchObject({
-      status: 400,
-      message: expect.stringContaining(`use ts:${time}`),
-    });
+    expect(await get(`${query}=${from}`), query).toMatchObject(refusal);
+  expect(await call(`PUT ${G}`, { start: from })).toMatchObject(refusal);
+  await call(`PUT ${G}`);
+  expect(await call(`POST ${G}/seek`, { from })).toMatchObject(refusal);
+  expect(await get('from=1000000000')).toMatchObject({ clamped: true });
 });
 
 test('IN7 IN9: an event id resumes only in its own incarnation', async ({ api }) => {

@@ -11,7 +11,6 @@ import { range, retained } from '../../support/read/read-steps.ts';
 
 const G = `${S}/groups/g`;
 const localTest = inProcess('its clock, log and store');
-const MS = 1_767_225_600_000;
 const FORMATS = [...READ_FORMATS.filter((format) => format !== 'json'), 'ndjson&follow=true'];
 
 test.for(FORMATS)(
@@ -40,7 +39,6 @@ test('A6 IN20: a page of another origin can read every documented header', () =>
 });
 
 test.for([
-  [MS / 1_000, 'offset_past_tail'],
   [20_261_229, 'offset_past_tail'],
   ['ts:2999-01-01T00:00:00Z', 'time_in_future'],
 ])('O19: a seek to %s succeeds, and says how to undo it', async ([from, code], { api }) => {

@@ -120,7 +120,7 @@ describe('an offset above next', () => {
     expect(page).not.toHaveProperty('clamped');
   });
 
-  test.for([902, 950, Number.MAX_SAFE_INTEGER])('O6: %d is clamped', async (from, { api }) => {
+  test.for([902, 950, 1_000_000_000])('O6: %d is clamped', async (from, { api }) => {
     await retained(api, 501, 901);
 
     expect(await resolve(api, { from })).toMatchObject({
