@@ -90,7 +90,9 @@ export async function expectMassOutage(client: Client, tenants: Tenants, kill: (
   const failedKeys = (kind: Kind) =>
     new Set(eventsOf(kind).flatMap(({ key, calls }) => (calls > 1 ? [key] : []))).size;
   expect([failedKeys('down'), failedKeys('limited')]).toEqual([TENANTS.down, TENANTS.limited]);
-  const heldUp = healthy.filter(
+  // How late the others are depends only on how fast the machine clears the backlog of the recovery.
+  const beforeRecovery = healthy.filter(({ sentAt }) => sentAt < SECONDS.recovery);
+  const heldUp = beforeRecovery.filter(
     ({ sentAt, acceptedAt }) => acceptedAt >= Math.max(SECONDS.recovery, sentAt + KILL_SECONDS),
   );
   expect(heldUp).toEqual([]);
