@@ -32,6 +32,28 @@ test('Q6: a receive under a TTL writes once, and its messages expire on time', a
   expect(await dead.texts()).toEqual(['waiting', 'held']);
 });
 
+test('Q6: a sweep does not index a message that expires after an earlier one', async ({ api }) => {
+  const dead = await newQueue(api, 'dead');
+  const queue = await newQueue(api, 'q', { message_ttl: '10s', ...deadTo('dead') });
+  await queue.publish('old');
+  await queue.describe();
+  await api.clock.advance(1_000);
+  await queue.publish('new');
+  const change = vi.spyOn(api.components.groups, 'change');
+
+  await queue.describe();
+
+  expect(change).not.toHaveBeenCalled();
+  for (const [ms, texts] of [
+    [9_000, ['old']],
+    [1_000, ['old', 'new']],
+  ]) {
+    await api.clock.advance(ms);
+    await api.expire();
+    expect(await dead.texts()).toEqual(texts);
+  }
+});
+
 test('Q6: an expired message is not delivered, even if no check has indexed it', async ({
   api,
 }) => {
