@@ -199,7 +199,7 @@ function judgeUptime(
   nowMs: number,
 ): Refusal | undefined {
   if (uptime === undefined || nowMs - uptime.seenMs >= IDLE_MS_MIN) return undefined;
-  const reason = `the maintenance of table ${table} ran in the last ten minutes; unless this is a drill, stop its functions and servers, and repeat the command with --take-over`;
+  const reason = `the maintenance of table ${table} ran in the last ten minutes; unless this is a drill, stop its functions and servers, wait ten minutes, and repeat the command`;
   return { ...refused(reason), recentRun: { table, seenMs: uptime.seenMs } };
 }
 
