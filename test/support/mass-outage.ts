@@ -90,7 +90,7 @@ export async function expectMassOutage(client: Client, tenants: Tenants, kill: (
   const failedKeys = (kind: Kind) =>
     new Set(eventsOf(kind).flatMap(({ key, calls }) => (calls > 1 ? [key] : []))).size;
   expect([failedKeys('down'), failedKeys('limited')]).toEqual([TENANTS.down, TENANTS.limited]);
-  // How late the others are depends only on how fast the machine clears the backlog of the recovery.
+  // The others share their turns with the backlog of the recovery, so their lateness depends on the machine.
   const beforeRecovery = healthy.filter(({ sentAt }) => sentAt < SECONDS.recovery);
   const heldUp = beforeRecovery.filter(
     ({ sentAt, acceptedAt }) => acceptedAt >= Math.max(SECONDS.recovery, sentAt + KILL_SECONDS),

@@ -1,6 +1,6 @@
 /**
- * Due retries that get only probes stay at the front of the shared index. This reads on behind them, and unparks the
- * messages that still have their first attempt (SPEC PU30, PROTOCOL R34c).
+ * Due retries that get only probes, or fail slowly, stay at the front of the shared index. This reads on behind them,
+ * and unparks the messages that still have their first attempt (SPEC PU30, PROTOCOL R34c).
  */
 import { planFirstAttempts } from '../../core/fairness/line-rows.ts';
 import { type DeliveryRow, hasFailed, isSharedParked } from '../../core/groups/delivery-row.ts';
@@ -16,6 +16,8 @@ import { NEVER_MS } from './receive-schedule.ts';
 const FIRST_PAGE = 128;
 /** Between the searches that changed rows cause. */
 const GAP_MS = 1_000;
+/** Receives go on without the search for this long after a step has failed. */
+const FAILED_GAP_MS = 10_000;
 /** A row can be stored a little after its due time, so the next search reads this much again. */
 const OVERLAP_MS = 2_000;
 
@@ -42,9 +44,15 @@ export class FirstAttemptSearch {
 
   /** Reads one page at most. Receives must wait for it, or their claims would make its write conflict. */
   step(): Promise<void> {
-    this.#running ??= this.#step().finally(() => {
-      this.#running = undefined;
-    });
+    this.#running ??= this.#step()
+      .catch((error: unknown) => {
+        const dueMs = this.#components.clock.nowMs() + FAILED_GAP_MS;
+        this.#latest = { atMs: dueMs, rowsVersion: -1, dueMs };
+        throw error;
+      })
+      .finally(() => {
+        this.#running = undefined;
+      });
     return this.#running;
   }
 

@@ -1,5 +1,7 @@
 /** More keys are paused than there are lines. */
+
 import { describe, expect, test, vi } from 'vitest';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { DONE, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 
@@ -50,46 +52,83 @@ describe.each([
     },
   );
 
-  // The pauses of 130 keys end, or only their delays, which leaves the turns fewer rows all along.
+  /** 130 keys with two first attempts that wait two minutes, and 600 keys whose calls then fail. */
+  async function behindRetries({ pausesKey = true } = {}) {
+    const push = pushing({ store });
+    const limited = PAUSED.slice(0, 130);
+    const down = Array.from({ length: 600 }, (_, index) => `down-${index}`);
+    const send = (keys) => push.publish(path, ...keys.map((key) => ({ key, text: key })));
+    const failAll = (failure) => {
+      push.handler = ({ offsets }) => ({
+        kind: 'done',
+        failures: offsets.map((offset) => ({ offset, ...failure })),
+      });
+    };
+    await push.declare(path, { fairness: 'key', backoff: { base: '5s', factor: 6, cap: '10h' } });
+    await push.request(`PUT ${path}/push`, { ...HOOK, batch_size: 1, concurrency: 100 });
+    failAll({ delayMs: 120_000, pausesKey });
+    for (const keys of [limited, limited]) {
+      await send(keys);
+      await push.pass(2_000, 250);
+    }
+    // From here on no call succeeds, so nothing ends the probes.
+    failAll({});
+    await send(down);
+    await push.pass(5_000, 250);
+    push.calls.length = 0;
+    const firstAttempts = () =>
+      push.calls.flatMap(({ attempts, texts }) => (attempts[0] === 1 ? texts : [])).sort();
+    await push.pass(110_000, 5_000);
+    expect(firstAttempts()).toEqual([]);
+    return { push, send, firstAttempts, waiting: [...limited, ...limited].sort() };
+  }
+
+  // The pauses end, or only the delays, which leaves the turns fewer rows all along.
   test.for([true, false])(
     'PU30 K31: first attempts are on time behind probed retries, with pauses: %s',
     async (pausesKey) => {
-      const push = pushing({ store });
-      const limited = PAUSED.slice(0, 130);
-      const down = Array.from({ length: 600 }, (_, index) => `down-${index}`);
-      const send = (keys) => push.publish(path, ...keys.map((key) => ({ key, text: key })));
-      const failAll = (failure) => {
-        push.handler = ({ offsets }) => ({
-          kind: 'done',
-          failures: offsets.map((offset) => ({ offset, ...failure })),
-        });
-      };
-      await push.declare(path, { fairness: 'key', backoff: { base: '5s', factor: 6, cap: '10h' } });
-      await push.request(`PUT ${path}/push`, { ...HOOK, batch_size: 1, concurrency: 100 });
-      failAll({ delayMs: 120_000, pausesKey });
-      for (const keys of [limited, limited]) {
-        await send(keys);
-        await push.pass(2_000, 250);
-      }
-      // From here on no call succeeds, so nothing ends the probes.
-      failAll({});
-      await send(down);
-      await push.pass(5_000, 250);
-      push.calls.length = 0;
-      const firstAttempts = () => push.calls.filter(({ attempts }) => attempts[0] === 1);
+      const { push, firstAttempts, waiting } = await behindRetries({ pausesKey });
 
-      await push.pass(110_000, 5_000);
-      expect(firstAttempts()).toEqual([]);
       await push.pass(7_000, 250);
 
-      expect(
-        firstAttempts()
-          .flatMap(({ texts }) => texts)
-          .sort(),
-      ).toEqual([...limited, ...limited].sort());
-      expect(push.calls.length - firstAttempts().length).toBeLessThan(20);
+      expect(firstAttempts()).toEqual(waiting);
+      expect(push.calls.length - waiting.length).toBeLessThan(20);
     },
   );
+
+  test('PU30 K31: each key gets a turn before the retries that fail slowly, while other calls succeed', async () => {
+    const { push, send, firstAttempts, waiting } = await behindRetries();
+    push.handler = ({ offsets: [offset], texts: [text] }) =>
+      text.startsWith('down')
+        ? push.after(10_000 + 150 * (offset % 100), { kind: 'done', failures: [{ offset }] })
+        : DONE;
+
+    // The 600 retries keep the 100 calls busy for over 100 s. This waits half as long.
+    for (let second = 0; second < 50; second++) {
+      await send(['healthy']);
+      await push.pass(1_000, 500);
+    }
+    const served = new Set(firstAttempts());
+    push.handler = () => DONE;
+    await push.pass(30_000, 5_000);
+
+    expect(waiting.filter((key) => !served.has(key))).toEqual([]);
+  });
+
+  test('PU30: new messages are pushed while the search for first attempts fails', async () => {
+    const { push, send, firstAttempts } = await behindRetries();
+    const { groups } = push.api.components;
+    const dueRows = groups.dueRows.bind(groups);
+    vi.spyOn(groups, 'dueRows').mockImplementation((source, limit, fromMs) =>
+      limit >= 128 ? Promise.reject(unavailableError('throttled')) : dueRows(source, limit, fromMs),
+    );
+    await push.pass(5_000, 500);
+
+    await send(['healthy']);
+    await push.pass(3_000, 250);
+
+    expect(firstAttempts()).toContain('healthy');
+  });
 
   test('K31 K20: a retry frees one key, and the end of the pauses all others, each on its first attempt', async () => {
     const { push, receiver } = await withPausedKeys(2);

@@ -127,9 +127,7 @@ export class ReceiveProgress {
   received(view: GroupView, delivered?: Received['delivered']): Received {
     const gap = this.#gap;
     return {
-      ...(this.#request.push && {
-        push: pushReceiptOf(view, delivered?.claim, this.#request.push),
-      }),
+      ...(this.#request.push && { push: pushReceiptOf(view, delivered?.claim) }),
       ...(delivered && { delivered }),
       ...(gap && { gap }),
       member: this.member,
