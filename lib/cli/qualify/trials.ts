@@ -113,7 +113,8 @@ export const TRIALS: readonly Trial[] = [
       const exchange = clientOf(context).exchange('topics');
       await exchange.declare({ type: 'topic' });
       await exchange.bind({ destination: context.name, routingKey: 'eu.*' });
-      await exchange.publish(['us.a', 'eu.a'].map((text) => ({ text, routingKey: text })));
+      const messages = ['us.a', 'eu.a'].map((text) => ({ text, routingKey: text }));
+      await exchange.publish(messages, { mandatory: false });
       await expectTexts(context, 'eu.a');
     },
   },
