@@ -56,6 +56,15 @@ test('IN22: every optional request field that can be null has `x-omitempty`', ()
   expect(nullable.filter(({ isOmitted }) => !isOmitted)).toEqual([]);
 });
 
+test('IN22: the parameters of an operation differ in more than case and punctuation', () => {
+  for (const { operationId, parameters = [] } of Object.values(paths).flatMap(Object.values)) {
+    const names = parameters
+      .map((one) => components.parameters[one.$ref?.split('/').at(-1)] ?? one)
+      .map(({ name }) => name.toLowerCase().replaceAll(/[-_]/g, ''));
+    expect(names, operationId).toEqual([...new Set(names)]);
+  }
+});
+
 test('IN22: every response header is a plain scalar', () => {
   for (const [name, { schema }] of Object.entries(components.headers)) {
     expect(schema.type, name).toBeOneOf(['string', 'integer', 'boolean']);

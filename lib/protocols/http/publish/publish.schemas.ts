@@ -93,16 +93,12 @@ export const publishResult = lazy(() =>
     }),
 );
 
+/** `Idempotency-Key` has no entry, because generators would give it the name of the parameter `idempotency_key`. */
 export const PUBLISH_HEADERS: readonly RequestHeader[] = [
   {
     name: IDEMPOTENCY_HEADER,
     description:
-      'Identifies the whole request, in 1 to 255 bytes. Within the destination’s `idempotency_window`, every message of a later request with this key is a duplicate. The messages cannot have their own keys.',
-    example: 'order-1042',
-  },
-  {
-    name: 'Idempotency-Key',
-    description: 'The same, of any length, if the request has no other key and no `publisher`.',
+      'Identifies the whole request, in 1 to 255 bytes. Within the destination’s `idempotency_window`, every message of a later request with this key is a duplicate. The messages cannot have their own keys. The header `Idempotency-Key` does the same, at any length, if the request has no other key and no `publisher`.',
     example: 'order-1042',
   },
 ];
