@@ -1,10 +1,12 @@
 /** Kills the `deliver` function repeatedly. Each delayed message must arrive once, in due order and never early. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { delayedId } from '../../../lib/core/delayed/delayed-id.ts';
 import { type AwsStore, createAwsStore as openStoreOn } from '../../../lib/stores/aws/aws-store.ts';
+import { upgradeLayout } from '../../../lib/stores/aws/shared/table-layout.ts';
 import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { createSystemRandom } from '../../../lib/system/system-random.ts';
@@ -47,6 +49,8 @@ async function end(deliverer: ChildProcess): Promise<void> {
 beforeAll(async () => {
   resources = await createAwsStore();
   const { table, objects } = resources.connect();
+  // This store does not mark a new table, as the functions do.
+  await upgradeLayout(table, createSystemClock());
   store = openStoreOn({
     table,
     objects,

@@ -20,8 +20,9 @@ test('PU30 K31: healthy tenants pass 200 that are down and 1,100 that are paused
   const tenants = await startTenants();
   const { stage } = await deployWebhookExample(store, folder.path, { CUSTOMERS_URL: tenants.url });
 
+  // A runner that has caught up sleeps until the next publish.
   await expectMassOutage(await stage.coldClient(), tenants, () =>
-    expect(stage.killRunners()).toBeGreaterThan(0),
+    expect.poll(stage.killRunners, { timeout: 60_000 }).toBeGreaterThan(0),
   );
   stage.killRunners();
   await stage.endSchedule();
