@@ -97,6 +97,7 @@ export async function openAwsPairUnderTest(): Promise<StoreUnderTest> {
       | 'exchanges'
       | 'superStreams'
       | 'groups'
+      | 'policies'
       | 'timers'
       | 'maintenance',
   >(
@@ -115,6 +116,7 @@ export async function openAwsPairUnderTest(): Promise<StoreUnderTest> {
     exchanges: inTurn('exchanges'),
     superStreams: inTurn('superStreams'),
     groups: inTurn('groups'),
+    policies: inTurn('policies'),
     timers: inTurn('timers'),
     maintenance: inTurn('maintenance'),
     clock,

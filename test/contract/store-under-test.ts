@@ -35,7 +35,8 @@ const telemetry = {
 export type OpenStore = () => Promise<StoreUnderTest>;
 
 export async function openReferenceUnderTest(): Promise<StoreUnderTest> {
-  return createReferenceStore();
+  // The contract sets no policy, but a keeping queue looks for one.
+  return { ...createReferenceStore(), policies: { load: async () => ({ policies: [] }) } };
 }
 
 export async function openMemoryUnderTest(): Promise<StoreUnderTest> {

@@ -11,6 +11,7 @@ import { createSystemRandom } from '../../../lib/system/system-random.ts';
 import { logicalBytes } from '../../../lib/wire/record.ts';
 import { recordsAt } from '../../../lib/wire/record-list.ts';
 import { at, batchOf } from '../../support/batches.ts';
+import { createManualClock } from '../../support/manual-clock.ts';
 import { append, bodiesOf, publish, STREAM, STREAM_ID, type Subject } from '../contract-steps.ts';
 import type { StoreUnderTest } from '../store-under-test.ts';
 
@@ -70,7 +71,7 @@ export async function releaseAt(store: StoreUnderTest, nowMs: number): Promise<R
     nowMs: () => nowMs,
     plan: (due) =>
       planDueMessages(
-        { random: createSystemRandom(), clock: { nowMs: () => nowMs }, ...store },
+        { random: createSystemRandom(), clock: createManualClock(nowMs), ...store },
         due,
       ),
     released: (what) => told.push(what),
