@@ -152,7 +152,7 @@ export const OPERATION_UNITS = {
   expiringPublish: units({ puts: 1, writeUnits: 1, readUnits: 5 }),
   expiringReceive: units({ gets: 1, writeUnits: 1, readUnits: 2 }),
   /** A nack that copies up to 1,000 messages to one queue. */
-  deadLetter: units({ puts: 1, writeUnits: 15, readUnits: 18 }),
+  deadLetter: units({ puts: 1, writeUnits: 14, readUnits: 16 }),
   /** Added to a publish that finds the push runner asleep: the rejected commit and the wake item. */
   pushWakeUp: units({ writeUnits: 2 }),
   /** A runner from its lease until it sleeps, with one call that returns at once. */
