@@ -57,7 +57,7 @@ test('T29 LR29: each event is handled or dead-lettered once, and then its segmen
   const dead = varve.queue('unbilled');
   const { url, handled, dueMs, early } = await serveHandler(group);
   await dead.declare();
-  await stream.declare({ maxAge: MAX_AGE_MS, segmentMaxBytes: 1 });
+  await stream.declare({ maxAge: `${MAX_AGE_MS}ms`, segmentMaxBytes: 1 });
   await group.declare({ deadLetterQueue: 'unbilled' });
   await group.push.set({ url, format: 'batch', batchSize: 100, secrets: [SECRET], paused: true });
   const flights = loadFlights();
