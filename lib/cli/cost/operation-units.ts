@@ -148,7 +148,7 @@ export const OPERATION_UNITS = {
   queuePoll: units({ readUnits: 2 }),
   /** Trims settled messages, about twice a minute while a queue is consumed. */
   queueCheck: units({ writeUnits: 5, readUnits: 17 }),
-  /** With a TTL. The receive indexes the new messages first. */
+  /** With a TTL. */
   expiringPublish: units({ puts: 1, writeUnits: 1, readUnits: 5 }),
   expiringReceive: units({ gets: 1, writeUnits: 1, readUnits: 2 }),
   /** A nack that copies up to 1,000 messages to one queue. */
