@@ -247,7 +247,7 @@ class ApplicationRun {
     const handler = async ({ body }) => {
       if (!(await this.#handle(name, body))) throw new Error('failed');
     };
-    await queue.work(handler, { signal: this.#stop.signal, concurrency: 10, onError() {} });
+    await queue.work(handler, { signal: this.#stop.signal, concurrency: 10, onFailure() {} });
   }
 
   async #consume(name: string, stream): Promise<void> {

@@ -108,7 +108,7 @@ async function measure(stage, load: WaitingLoad, signal: AbortSignal) {
       Array(messages).fill({ text: 'job', ...(settings.ratePerKey && { key: 'a' }) }),
     );
     if (result) await queue.push.set({ function: 'target', ...target });
-    else void queue.work(() => postpone(name), { signal, onError() {} });
+    else void queue.work(() => postpone(name), { signal, onFailure() {} });
     await stage.sleep(SETUP_GAP_MS);
   }
 

@@ -23,4 +23,4 @@ function handle(message) {
 await varve
   .stream('flights')
   .group(group)
-  .work(handle, { concurrency: 8, onError() {}, onGap() {} });
+  .work(handle, { concurrency: 8, onFailure() {}, onGap() {} });
