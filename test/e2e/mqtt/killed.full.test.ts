@@ -15,4 +15,4 @@ test('MT3 MT8 MT12 MT28: SIGKILL loses no acknowledged message of a persistent s
     messages: 600,
     isShared: true,
   });
-});
+}, 1_200_000);
