@@ -204,7 +204,7 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'unroutable-uncounted',
     what: 'drops dead messages that have no destination without counting them',
-    scenario: 'queueing',
+    scenario: 'giving-up',
     seedsMax: 100,
     patches: [
       { file: FORWARD, find: 'before.dropped + dropped.length', replace: 'before.dropped' },
