@@ -519,12 +519,14 @@ def keep_together(case):
         case "GET /v1/streams/{stream}/messages" | "GET /v1/super-streams/{super_stream}/messages":
             name_consumer(case.query)
             follow_by_lines(case, case.query)
+            bound_only_pages(case.query)
         case "GET /v1/streams/{stream}/offsets":
             name_consumer(case.query)
         case "POST /v1/streams/{stream}/read" | "POST /v1/super-streams/{super_stream}/read":
             asked = case.body if isinstance(case.body, dict) else {}
             name_consumer(asked)
             follow_by_lines(case, asked)
+            bound_only_pages(asked)
             order_bounds(asked.get("filter"))
         case "POST /v1/streams/{stream}/read-plan":
             name_consumer(case.body if isinstance(case.body, dict) else {})
@@ -621,6 +623,15 @@ def follow_by_lines(case, asked):
         case.headers["Last-Event-ID"] = "0,1,9"
     if asked.get("follow") in (True, "true") and asked.get("as") not in ("sse", "ndjson", "text"):
         asked["as"] = "ndjson"
+
+
+def bound_only_pages(asked):
+    """A live read takes neither bound, and `newest` decides the start and the length of its page."""
+    if asked.get("as") == "sse" or asked.get("follow") in (True, "true"):
+        asked.pop("before", None)
+        asked.pop("newest", None)
+    if asked.keys() & {"limit", "wait", "consumer"}:
+        asked.pop("newest", None)
 
 
 def order_bounds(asked):
