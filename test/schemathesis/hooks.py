@@ -54,6 +54,8 @@ QUEUE = "jobs"
 QUEUE_PATH = "/v1/queues/{queue}"
 ENQUEUE = f"POST {QUEUE_PATH}/messages"
 SETTLE = [f"POST {path}/{verb}" for path in [*GROUPS, QUEUE_PATH] for verb in ("ack", "nack", "release", "extend")]
+DURATION = re.compile(r"(^|[-_])(age|after|window|ttl|timeout|lease|expires|per|base|cap)$")
+POSITIONS = ("from", "from_default", "start", "before", "until")
 SELECT = re.compile(r"/(queues|groups)/\{\w+\}/(get|errors|deliveries|retry|redrive|discard)$")
 
 # What was restored, by its path, and is as it was then; of a group with the claim of its member.
@@ -139,6 +141,13 @@ def before_call(_context, case, _kwargs):
             # It is opaque, so its schema has no pattern.
             case.headers["Varve-Source-Id"] = "0" * 32
         keep_together(case)
+        if case.method in ("PUT", "PATCH") or case.path.endswith("/preview"):
+            give_durations_units(case.body)
+        for asked in (case.query, case.body):
+            keep_positions_near(asked)
+        if "based_on" in (case.query or {}):
+            # It is JSON text, which a schema cannot describe.
+            case.query["based_on"] = "{}"
         align_run(case)
         settle_what_is_claimed(case, claim)
     else:
@@ -424,9 +433,26 @@ def keep_durations_in_range(asked):
                 place[member] = "1m"
 
 
+def give_durations_units(settings):
+    """A setting whose number looks like seconds needs a unit."""
+    for name, value in settings.items() if isinstance(settings, dict) else ():
+        give_durations_units(value)
+        if DURATION.search(name) and type(value) is int and value > 0:
+            settings[name] = f"{value}ms"
+
+
+def keep_positions_near(asked):
+    """A number far past the end of a stream is refused as a mistaken time."""
+    for name in POSITIONS if isinstance(asked, dict) else ():
+        if re.fullmatch(r"(ts:)?\d{10,}", str(asked.get(name))):
+            asked[name] = 0
+
+
 def keep_policy_valid(policy):
     """A schema cannot describe RE2 or count bytes. The pattern also spares the other operations' resources."""
     policy["pattern"] = "^logs$"
+    # Its keys must apply to some kind of resource.
+    policy["apply_to"] = "all"
     definition = policy["definition"]
     keep_durations_in_range(definition)
     for key, value in definition.items():
@@ -498,7 +524,7 @@ def keep_together(case):
             if isinstance(case.body, dict) and str(case.body.get("start")).startswith("group:"):
                 # The group must exist, which a schema cannot know.
                 case.body["start"] = "first"
-            order_bounds(case.body.get("filter") if isinstance(case.body, dict) else None)
+            align_filter(case.body.get("filter") if isinstance(case.body, dict) else None)
         case operation if operation == f"PUT {EXCHANGE_PATH}":
             give_arguments_of_type(case.body)
         case operation if operation == f"POST {EXCHANGE_PATH}/bindings":
@@ -512,6 +538,13 @@ def keep_together(case):
         case "POST /v1/streams/{stream}/trim":
             # At most the next offset of the stream, which a schema cannot know.
             case.body["before"] = 0
+        case "POST /v1/streams/{stream}/purge":
+            if "before" in case.query:
+                case.query["before"] = 0
+        case "GET /v1/queues/{queue}/errors":
+            # Only dead letters come from a group.
+            if "waiting" in case.query:
+                case.query.pop("group", None)
         case "PUT /v1/streams/{stream}/consumers/{consumer}":
             case.body = {"next": 0}
         case "POST /v1/streams/{stream}/consumers/{consumer}/ack":
@@ -527,7 +560,7 @@ def keep_together(case):
             name_consumer(asked)
             follow_by_lines(case, asked)
             bound_only_pages(asked)
-            order_bounds(asked.get("filter"))
+            align_filter(asked.get("filter"))
         case "POST /v1/streams/{stream}/read-plan":
             name_consumer(case.body if isinstance(case.body, dict) else {})
 
@@ -538,13 +571,25 @@ def settle_what_is_claimed(case, claim):
     if case.operation.label in SETTLE and "delay" not in asked:
         asked.pop("pause_key", None)
     settled = asked if case.operation.label in SETTLE else asked.get("settle")
-    if claim is None or settled is None:
+    if settled is None:
+        return
+    give_each_offset_a_reason(settled)
+    if claim is None:
         return
     settled["claim"] = claim["claim"]
     offset = claim["messages"][0]["offset"]
     for member, value in (("offsets", [offset]), ("through", offset)):
         if member in settled:
             settled[member] = value
+
+
+def give_each_offset_a_reason(settled):
+    """`reasons` replaces `reason`, and has as many entries as `offsets`."""
+    if not settled.get("offsets"):
+        settled.pop("reasons", None)
+    elif "reasons" in settled:
+        settled.pop("reason", None)
+        settled |= {"offsets": settled["offsets"][:1], "reasons": (settled["reasons"] or [""])[:1]}
 
 
 def align_run(case):
@@ -634,10 +679,15 @@ def bound_only_pages(asked):
         asked.pop("newest", None)
 
 
-def order_bounds(asked):
-    """No minimum of a box is above its maximum."""
+def align_filter(asked):
+    """No minimum of a box is above its maximum, and a header is compared only with what it can equal."""
     for part in asked if isinstance(asked, list) else [asked]:
-        box = part.get("geo-bbox") if isinstance(part, dict) else None
+        if not isinstance(part, dict):
+            continue
+        for name, value in part.items():
+            if isinstance(value, (dict, list)) and not name.startswith("geo-"):
+                part[name] = "eu"
+        box = part.get("geo-bbox")
         if box is None:
             continue
         for low, high in (("min_lat", "max_lat"), ("min_lon", "max_lon")):

@@ -66,11 +66,11 @@ export const exchangePublishRoute = defineRoute({
   response: json('The outcome for each destination.', exchangeResult),
   errors: [
     ...EXCHANGE_ERRORS,
-
     'setting_not_supported',
     'internal_exchange',
     'no_route',
     'queue_full',
+    'publisher_fenced',
     'too_many_destinations',
     'message_too_large',
     'too_many_messages',
