@@ -437,7 +437,7 @@ def give_durations_units(settings):
     """A setting whose number looks like seconds needs a unit."""
     for name, value in settings.items() if isinstance(settings, dict) else ():
         give_durations_units(value)
-        if DURATION.search(name) and type(value) is int and value > 0:
+        if DURATION.search(name) and type(value) is int and 0 < value < 10**10:
             settings[name] = f"{value}ms"
 
 
@@ -714,6 +714,9 @@ def name_publishes_whole(case):
         del envelope[member]
     for item in envelope.get("messages", []):
         item.pop("publishing_id", None)
+        if item.get("offset") is None:
+            # Only a message that was read may have one.
+            item.pop("timestamp", None)
         delay_once(item)
     if any(DELAYS & set(item) for item in envelope.get("messages", [])):
         # A delayed message has no offset that could be expected.
