@@ -55,7 +55,7 @@ QUEUE_PATH = "/v1/queues/{queue}"
 ENQUEUE = f"POST {QUEUE_PATH}/messages"
 SETTLE = [f"POST {path}/{verb}" for path in [*GROUPS, QUEUE_PATH] for verb in ("ack", "nack", "release", "extend")]
 DURATION = re.compile(r"(^|[-_])(age|after|window|ttl|timeout|lease|expires|per|base|cap)$")
-POSITIONS = ("from", "from_default", "start", "before", "until")
+POSITIONS = ("from", "from_default", "start", "before")
 SELECT = re.compile(r"/(queues|groups)/\{\w+\}/(get|errors|deliveries|retry|redrive|discard)$")
 
 # What was restored, by its path, and is as it was then; of a group with the claim of its member.
@@ -444,8 +444,11 @@ def give_durations_units(settings):
 def keep_positions_near(asked):
     """A number far past the end of a stream is refused as a mistaken time."""
     for name in POSITIONS if isinstance(asked, dict) else ():
-        if re.fullmatch(r"(ts:)?\d{10,}", str(asked.get(name))):
+        if re.fullmatch(r"\d{10,}", str(asked.get(name))):
             asked[name] = 0
+    if isinstance(asked, dict) and re.fullmatch(r"\d{15,}", str(asked.get("until"))):
+        # Nor may a time be after the year 9999.
+        asked["until"] = "2020-01-01T00:00:00Z"
 
 
 def keep_policy_valid(policy):
@@ -686,7 +689,7 @@ def align_filter(asked):
             continue
         for name, value in part.items():
             if isinstance(value, (dict, list)) and not name.startswith("geo-"):
-                part[name] = "eu"
+                part[name] = ["eu", "us"] if isinstance(value, list) else "eu"
         box = part.get("geo-bbox")
         if box is None:
             continue
