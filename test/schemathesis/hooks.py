@@ -388,6 +388,9 @@ def make_wrong(case):
             sent = (list(value) or "") if isinstance(value, dict) else value
             if name in NUMERIC_PARAMETERS and sent in ("", [""]):
                 case.query[name] = "none"
+            # As text, a count from the end may go down to -2^63.
+            if name in POSITIONS and type(sent) is int and sent < -(2**53 - 1):
+                case.query[name] = "none"
     body = case.meta.components.get(ParameterLocation.BODY)
     if body is None or body.mode.is_positive:
         return
@@ -527,7 +530,7 @@ def keep_together(case):
             if isinstance(case.body, dict) and str(case.body.get("start")).startswith("group:"):
                 # The group must exist, which a schema cannot know.
                 case.body["start"] = "first"
-            align_filter(case.body.get("filter") if isinstance(case.body, dict) else None)
+            align_filter(case.body if isinstance(case.body, dict) else {})
         case operation if operation == f"PUT {EXCHANGE_PATH}":
             give_arguments_of_type(case.body)
         case operation if operation == f"POST {EXCHANGE_PATH}/bindings":
@@ -556,6 +559,7 @@ def keep_together(case):
             name_consumer(case.query)
             follow_by_lines(case, case.query)
             bound_only_pages(case.query)
+            align_filter(case.query)
         case "GET /v1/streams/{stream}/offsets":
             name_consumer(case.query)
         case "POST /v1/streams/{stream}/read" | "POST /v1/super-streams/{super_stream}/read":
@@ -563,7 +567,7 @@ def keep_together(case):
             name_consumer(asked)
             follow_by_lines(case, asked)
             bound_only_pages(asked)
-            align_filter(asked.get("filter"))
+            align_filter(asked)
         case "POST /v1/streams/{stream}/read-plan":
             name_consumer(case.body if isinstance(case.body, dict) else {})
 
@@ -683,18 +687,38 @@ def bound_only_pages(asked):
 
 
 def align_filter(asked):
-    """No minimum of a box is above its maximum, and a header is compared only with what it can equal."""
-    for part in asked if isinstance(asked, list) else [asked]:
-        if not isinstance(part, dict):
+    """A filter that can never match, or that does not mean what it looks like, is refused."""
+    given = asked.get("filter")
+    if isinstance(given, str):
+        asked["filter"] = align_part(given, set())
+    elif isinstance(given, dict):
+        align_part(given, set())
+    elif isinstance(given, list):
+        headers = set()
+        asked["filter"] = [align_part(part, headers) for part in given]
+        if any(isinstance(part, dict) and len(part) > 1 for part in given):
+            asked.pop("match", None)
+
+
+def align_part(part, headers):
+    """A value is no condition, a header has one condition that it can meet, and a box is not inverted."""
+    if isinstance(part, str):
+        return part.replace("=", "-")
+    if not isinstance(part, dict):
+        return part
+    for name, value in list(part.items()):
+        if name == "geo-bbox":
+            for low, high in (("min_lat", "max_lat"), ("min_lon", "max_lon")):
+                value[low], value[high] = sorted((value[low], value[high]))
+        elif name in ("geo-within-radius", "geo-polygon", "x-stream-filter"):
             continue
-        for name, value in part.items():
-            if isinstance(value, (dict, list)) and not name.startswith("geo-"):
+        elif name in headers:
+            del part[name]
+        else:
+            headers.add(name)
+            if value is None or isinstance(value, (dict, list)):
                 part[name] = ["eu", "us"] if isinstance(value, list) else "eu"
-        box = part.get("geo-bbox")
-        if box is None:
-            continue
-        for low, high in (("min_lat", "max_lat"), ("min_lon", "max_lon")):
-            box[low], box[high] = sorted((box[low], box[high]))
+    return part
 
 
 def type_data(body):
