@@ -4,10 +4,9 @@ import { S3 } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { signedFetch } from '../../../../lib/client/aws.ts';
 import { connect } from '../../../../lib/client/connect.ts';
-import { ownerOf, REGION, STACK } from '../../../../scripts/local/deploy.ts';
+import { ownerOf, REGION } from '../../../../scripts/local/deploy.ts';
 import { startEmulator } from '../../../../scripts/local/emulator.ts';
 import { expectFailingTenthRepaired } from '../../../support/groups/failing-tenth.ts';
-import { repeat } from '../../../support/groups/flights-behind-limit.ts';
 import { temporaryPath } from '../../../support/users.ts';
 import { deployOwnStage, type OwnStage } from './own-stage.ts';
 
@@ -58,8 +57,7 @@ test('DL2 DL27 FD40: commands that name only the source repair a failing tenth, 
       // New instances have empty caches.
       for (const name of ['api', 'deliver', 'push'])
         await stage.setVariables(name, { NODE_OPTIONS, KILL_TICKET });
-      for (const name of ['maintain', 'deliver'])
-        stops.push(repeat(() => stage.lambda.invoke({ FunctionName: `${STACK}-${name}` })));
+      stops.push(stage.runSchedules());
       return bringBack;
     },
   });

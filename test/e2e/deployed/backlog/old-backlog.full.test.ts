@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { signedFetch } from '../../../../lib/client/aws.ts';
 import { connect, Nack } from '../../../../lib/client/connect.ts';
-import { REGION, STACK } from '../../../../scripts/local/deploy.ts';
+import { REGION } from '../../../../scripts/local/deploy.ts';
 import { startEmulator } from '../../../../scripts/local/emulator.ts';
 import { drainIds, loadFlights, repeat } from '../../../support/groups/flights-behind-limit.ts';
 import { endpoint } from '../../../support/push/calls.ts';
@@ -74,16 +74,14 @@ test('T29 LR29: each event is handled or dead-lettered once, and then its segmen
   expect(await stream.describe()).toMatchObject({ first: 0, held_by: [{ group: 'billing' }] });
 
   const stopPublishing = repeat(() => publish(flights.slice(0, 3)));
-  const schedules = ['maintain', 'deliver'].map((name) =>
-    repeat(() => stage.lambda.invoke({ FunctionName: `${STACK}-${name}` })),
-  );
+  const stopSchedules = stage.runSchedules();
   await group.push.resume();
   await vi.waitUntil(async () => (await stream.describe()).first >= flights.length, FINISHED);
   await stopPublishing();
   await expect
     .poll(() => group.describe(), FINISHED)
     .toMatchObject({ lag: { messages: 0 }, ready: 0, inflight: 0, dead: 0 });
-  await Promise.all(schedules.map((stop) => stop()));
+  await stopSchedules();
 
   const ids = range(0, published);
   expect(existsSync(KILL_TICKET), 'push was not killed').toBe(false);
