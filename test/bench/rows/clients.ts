@@ -2,7 +2,6 @@
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir } from 'node:fs/promises';
-import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { startServerProcess } from '../../support/server-process.ts';
 import { Missing } from '../contender.ts';
@@ -92,7 +91,7 @@ async function startClient(task: object, warmUpMessages: number): Promise<Trial>
 
 async function startVarve(place, transport) {
   const server = await startServerProcess(place);
-  const library = `${dirname(place.entry)}/client/connect.ts`;
+  const library = place.entry.replace(/(?:server\/)?server\.ts$/, 'client/connect.ts');
   return {
     pid: server.pid,
     client: () => ({ kind: 'varve', library, port: server.port, transport }),
