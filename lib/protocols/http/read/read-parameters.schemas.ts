@@ -76,7 +76,7 @@ export const readSchema = z.strictObject({
     .optional()
     .meta({
       description:
-        'Ends before the first message at or after this time: ms since 1970, or RFC 3339. The last page has `until_reached`.',
+        'Ends before the first message at or after this time: ms since 1970, or RFC 3339, up to the year 9999. The last page has `until_reached`.',
       ...INSTANT_FORMS,
       examples: ['2026-11-30T00:00:00Z'],
     }),

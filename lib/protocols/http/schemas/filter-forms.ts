@@ -7,7 +7,7 @@ const FIRST_VALUE = `[^,\\s\\uFEFF\\[{](?:[^,]*${INSIDE})?`;
 const VALUE_LIST = {
   type: 'string',
   pattern: `^${VALUE}(?:,${VALUE})*$`,
-  description: 'Comma-separated filter values.',
+  description: 'Comma-separated filter values. A value of the form `name=value` is refused.',
 } as const;
 const LAT = { type: 'number', minimum: -90, maximum: 90 } as const;
 const LON = { type: 'number', minimum: -180, maximum: 180 } as const;
@@ -53,7 +53,7 @@ const OBJECT = {
   },
   additionalProperties: {
     description:
-      'A required header value, compared as text, or a list of which one must match. Objects never match.',
+      'A required header value, compared as text, or a list of which one must match. An object, an empty list and a nested list are refused.',
   },
 } as const;
 
@@ -64,7 +64,8 @@ export const FILTER_FORMS = {
     OBJECT,
     {
       type: 'array',
-      description: 'Combines the conditions of several filters.',
+      description:
+        'Combines the conditions of several filters. Under `match=all`, conditions on one header must share a value. Under `match=any`, an object beside other filters must have one field.',
       maxItems: 100,
       items: { anyOf: [VALUE_LIST, OBJECT] },
     },
