@@ -200,7 +200,7 @@ export async function* measureFunctions({ folder, baseline }, { quick, only }) {
   const dist = join(folder, 'functions');
   const checkouts = [{ name: 'varve', root: ROOT, dist }];
   if (baseline) {
-    const root = join(baseline, '../..');
+    const root = baseline.slice(0, baseline.lastIndexOf('/lib/'));
     if (!existsSync(join(root, 'dist/api.js'))) throw new Error(`run npm run build in ${root}`);
     checkouts.push({ name: BASELINE, root, dist: join(root, 'dist') });
   }
