@@ -7,7 +7,12 @@ const FIRST_VALUE = `[^,\\s\\uFEFF\\[{](?:[^,]*${INSIDE})?`;
 const VALUE_LIST = {
   type: 'string',
   pattern: `^${VALUE}(?:,${VALUE})*$`,
-  description: 'Comma-separated filter values. A value of the form `name=value` is refused.',
+  description: 'Comma-separated filter values.',
+} as const;
+const BARE_VALUE_LIST = {
+  ...VALUE_LIST,
+  description:
+    'Comma-separated filter values. A value of the form `name=value` is refused here, and accepted in `x-stream-filter`.',
 } as const;
 const LAT = { type: 'number', minimum: -90, maximum: 90 } as const;
 const LON = { type: 'number', minimum: -180, maximum: 180 } as const;
@@ -60,14 +65,14 @@ const OBJECT = {
 /** The values of `filter` in a body (SPEC F1-F3). */
 export const FILTER_FORMS = {
   anyOf: [
-    VALUE_LIST,
+    BARE_VALUE_LIST,
     OBJECT,
     {
       type: 'array',
       description:
-        'Combines the conditions of several filters. Under `match=all`, conditions on one header must share a value. Under `match=any`, an object beside other filters must have one field.',
+        'Combines the conditions of several filters. Under `match=all`, conditions on one header must share a value. Under `match=any`, an object beside other filters can have at most one field.',
       maxItems: 100,
-      items: { anyOf: [VALUE_LIST, OBJECT] },
+      items: { anyOf: [BARE_VALUE_LIST, OBJECT] },
     },
   ],
   examples: [
@@ -81,7 +86,7 @@ const PLAIN_TEXT = '[A-Za-z0-9_ .-]*';
 /** In a query (SPEC F1). */
 export const FILTER_TEXT_FORMS = {
   anyOf: [
-    { ...VALUE_LIST, pattern: `^${FIRST_VALUE}(?:,${VALUE})*$` },
+    { ...BARE_VALUE_LIST, pattern: `^${FIRST_VALUE}(?:,${VALUE})*$` },
     {
       type: 'string',
       pattern: `^\\{"${PLAIN_TEXT}":"${PLAIN_TEXT}"\\}$`,
