@@ -1,15 +1,16 @@
 # On a folder:        docker run -p 127.0.0.1:4600:4600 -v varve:/data varve --users /data/users.json
 # On S3 and DynamoDB: docker run -p 127.0.0.1:4600:4600 -e AWS_REGION=… -e VARVE_JWT_ISSUER=… -e VARVE_JWT_AUDIENCE=… varve --bucket … --table …
 # It starts only with users or tokens (docs/access.md), or with --insecure.
-FROM node:24-bookworm-slim AS console
+FROM node:26-trixie-slim AS console
 WORKDIR /varve
 COPY package.json package-lock.json tsconfig.json ./
+COPY bin/require-node.js bin/
 COPY scripts/bootstrap.mjs scripts/build-console.ts scripts/
 RUN npm run prestart
 COPY lib lib
 RUN node scripts/build-console.ts > console-page.ts
 
-FROM node:24-bookworm-slim
+FROM node:26-trixie-slim
 ENV NODE_ENV=production
 # Writable even if the root file system is read-only.
 ENV VARVE_ADDRESS_FILE=/dev/shm/varve-address

@@ -8,6 +8,7 @@ plugins:
 
 provider:
   name: aws
+  # osls refuses nodejs26.x, so the code of the functions must run on Node 24.
   runtime: nodejs24.x
   architecture: arm64
   region: ${opt:region}

@@ -1,6 +1,5 @@
 /**
- * Makes the checkout runnable before an npm script starts. Installs missing dependencies and checks that `node` is
- * the packaged Node 24, because older versions cannot run the TypeScript in lib/.
+ * Makes the checkout runnable before an npm script starts. Checks the version of Node, and installs missing dependencies.
  *
  * With `--light`, it installs only what the server and the command line need, and keeps any tools that are there.
  *
@@ -10,20 +9,18 @@
  */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import { delimiter, dirname, join, sep } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import '../bin/require-node.js';
 
-const NODE_MAJOR = 24;
-/** The development dependencies of a light install: Node, the console's build, and the clients of `varve local`. */
-const LIGHT =
-  /^(?:node|esbuild|preact|uplot|@tsconfig\/.*|@aws-sdk\/client-(?:cloudformation|lambda))$/;
+/** The development dependencies of a light install: the console's build, and the clients of `varve local`. */
+const LIGHT = /^(?:esbuild|preact|uplot|@tsconfig\/.*|@aws-sdk\/client-(?:cloudformation|lambda))$/;
 const IS_WINDOWS = process.platform === 'win32';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const modules = join(root, 'node_modules');
 const hiddenLock = join(modules, '.package-lock.json');
-const localNode = join(modules, IS_WINDOWS ? 'node/bin/node.exe' : '.bin/node');
 const manifest = JSON.parse(fs.readFileSync(join(root, 'package.json'), 'utf8'));
 const tools = Object.keys(manifest.devDependencies).filter((name) => !LIGHT.test(name));
 const isLight = process.argv.includes('--light');
@@ -32,7 +29,6 @@ if (!isInstalled()) {
   await takeTurn();
   if (!isInstalled()) install();
 }
-requireNode();
 // The scripts start with `exec`, so that signals reach the program. cmd.exe has no such command.
 if (IS_WINDOWS && !has('.bin/exec.cmd'))
   fs.writeFileSync(join(modules, '.bin/exec.cmd'), '@%*\r\n');
@@ -42,10 +38,8 @@ function has(name) {
 }
 
 function isInstalled() {
-  // `npm ci --omit=dev` leaves out Node 24.
-  const hasNode = has('node') || process.version.startsWith(`v${NODE_MAJOR}.`);
   const isUpToDate = isLink(modules) ? hasLockedVersions() : isCurrent();
-  return hasNode && isUpToDate && (isLight || tools.every(has));
+  return isUpToDate && (isLight || tools.every(has));
 }
 
 function isLink(path) {
@@ -112,7 +106,7 @@ function install() {
     fs.unlinkSync(modules);
   }
   if (isLight && !has('vitest')) return installLight();
-  say('installing dependencies, including Node 24 and the development tools ...');
+  say('installing dependencies, including the development tools ...');
   // `npm ci` would first delete the files of a running server. But `npm install` would follow a linked scope.
   const canAdd =
     isCurrent() && !fs.readdirSync(modules).some((name) => isLink(join(modules, name)));
@@ -124,24 +118,22 @@ function install() {
 
 /** npm cannot omit single packages, so it gets a shorter manifest with the same lock file. */
 function installLight() {
-  say('installing the dependencies of the server, including Node 24 ...');
+  say('installing the dependencies of the server ...');
   // The folder itself may be a mount point.
   for (const name of has('.') ? fs.readdirSync(modules) : [])
     fs.rmSync(join(modules, name), { recursive: true });
   const staging = join(modules, '.light');
   fs.mkdirSync(staging, { recursive: true });
   const kept = Object.entries(manifest.devDependencies).filter(([name]) => LIGHT.test(name));
-  const { dependencies, allowScripts } = manifest;
+  const { dependencies } = manifest;
   fs.writeFileSync(
     join(staging, 'package.json'),
-    JSON.stringify({ dependencies, allowScripts, devDependencies: Object.fromEntries(kept) }),
+    JSON.stringify({ dependencies, devDependencies: Object.fromEntries(kept) }),
   );
   for (const name of ['package-lock.json', '.npmrc'])
     if (fs.existsSync(join(root, name))) fs.copyFileSync(join(root, name), join(staging, name));
   npm('ci', staging);
   const staged = join(staging, 'node_modules');
-  // Node's headers, and a second link to its executable.
-  fs.rmSync(join(staged, 'node/node_modules'), { recursive: true, force: true });
   const names = fs.readdirSync(staged).filter((name) => name !== '.package-lock.json');
   for (const name of [...names, '.package-lock.json'])
     fs.renameSync(join(staged, name), join(modules, name));
@@ -157,41 +149,14 @@ function npm(command, cwd) {
   const run = spawnSync(IS_WINDOWS ? line : `exec ${line}`, {
     cwd,
     shell: true,
-    env: { ...process.env, PATH: pathOutsideModules() },
     // Standard output is reserved for the server.
     stdio: ['ignore', 2, 2],
   });
   if (run.status === 0) return;
   stop(
     `"npm ${command}" failed with ${run.error?.message ?? run.signal ?? `exit code ${run.status}`}, for the reason above.`,
-    'It needs npm 10 or newer and a package registry; the next run tries again.',
+    'It needs a package registry; the next run tries again.',
   );
-}
-
-/** npm ci deletes node_modules, so npm itself must not run on the Node inside it. */
-function pathOutsideModules() {
-  const entries = (process.env.PATH ?? '').split(delimiter);
-  return entries.filter((entry) => !entry.startsWith(modules + sep)).join(delimiter);
-}
-
-function requireNode() {
-  const version = nodeVersion();
-  if (version.startsWith(`v${NODE_MAJOR}.`)) return;
-  stop(
-    `Node ${NODE_MAJOR} is needed, but \`node\` is ${version} here.`,
-    'The package "node" brings it with an install script, and npm has not run that. Run it once:',
-    '  npm rebuild node --ignore-scripts=false',
-    `or put a Node ${NODE_MAJOR} of your own first in PATH.`,
-  );
-}
-
-/** The version that `node` means inside npm scripts, which search node_modules/.bin first. */
-function nodeVersion() {
-  if (!fs.existsSync(localNode) || fs.realpathSync(localNode) === process.execPath) {
-    return process.version;
-  }
-  const run = spawnSync(localNode, ['--version'], { encoding: 'utf8' });
-  return run.stdout?.trim() || 'unusable';
 }
 
 function say(...lines) {

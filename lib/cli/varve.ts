@@ -1,4 +1,4 @@
-/** The entry point of the `varve` command. Everything in lib/cli must run on Node 20 once compiled. */
+/** The entry point of the `varve` command. */
 import process from 'node:process';
 import { run } from './program.ts';
 

@@ -1,6 +1,6 @@
 /** Finds the consumers that are behind their streams, with a bounded number of requests. */
 import type { Client, ConsumerInfo, StreamInfo } from '../client/connect.ts';
-import { collect, loadEach } from './loading.ts';
+import { loadEach } from './loading.ts';
 
 /** Each takes one request. */
 const STREAMS_MAX = 100;
@@ -24,7 +24,7 @@ export async function laggingConsumers(
     .sort((a, b) => b.messages - a.messages);
   const lists = await loadEach(filled.slice(0, STREAMS_MAX), undefined, async ({ name }) => {
     const listing = client.stream(name).consumers({ limit: CONSUMERS_PER_STREAM_MAX });
-    const consumers = await collect(listing).catch(() => undefined);
+    const consumers = await Array.fromAsync(listing).catch(() => undefined);
     return consumers?.map((consumer) => ({ stream: name, ...consumer }));
   });
   const lagging = lists

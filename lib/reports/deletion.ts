@@ -3,7 +3,7 @@ import type { Client, DelayedSelection } from '../client/connect.ts';
 import { asFields } from '../wire/fields.ts';
 import { delayedNote, FATES, lookAtDelayed } from './delayed.ts';
 import { keptNote } from './kept.ts';
-import { collect, loadEach, optional } from './loading.ts';
+import { loadEach, optional } from './loading.ts';
 import { LISTED_MAX } from './topology.ts';
 import { plural } from './units.ts';
 
@@ -77,10 +77,10 @@ async function lettersNote(client: Client, name: string): Promise<string> {
 }
 
 async function bindingsNote(client: Client, destination: string): Promise<string> {
-  const exchanges = await collect(client.exchanges({ limit: EXCHANGES_MAX + 1 }));
+  const exchanges = await Array.fromAsync(client.exchanges({ limit: EXCHANGES_MAX + 1 }));
   const named = exchanges.slice(0, EXCHANGES_MAX).filter(({ name }) => name !== 'amq.default');
   const lists = await loadEach(named, undefined, ({ name }) =>
-    optional(collect(client.exchange(name).bindings({ limit: LISTED_MAX }))),
+    optional(Array.fromAsync(client.exchange(name).bindings({ limit: LISTED_MAX }))),
   );
   const sources = lists
     .flat()
@@ -98,7 +98,7 @@ async function bindingsNote(client: Client, destination: string): Promise<string
 }
 
 async function schedulesNote(client: Client, destination: string): Promise<string> {
-  const all = await collect(client.schedules({ limit: LISTED_MAX }));
+  const all = await Array.fromAsync(client.schedules({ limit: LISTED_MAX }));
   const names = all
     .filter(({ queue, stream = queue, state }) => stream === destination && state !== 'finished')
     .map(({ name }) => name);

@@ -1,7 +1,7 @@
 /** Finds and describes the dead message at which a group with `on_failure: hold` has stopped (SPEC S25). */
 import type { Client, Delivery, Group, GroupInfo, HandlerError } from '../client/connect.ts';
 import { causeText, isHeld, placeText } from './diagnosis.ts';
-import { collect, optional } from './loading.ts';
+import { optional } from './loading.ts';
 
 export interface HeldMessage {
   /** For a super stream, the partition's name. */
@@ -32,7 +32,7 @@ export async function keyAt(
   offset: number,
 ): Promise<HeldMessage['key']> {
   const messages = client.read({ stream, from: offset, limit: 1, onGap() {} });
-  const [message] = await collect(messages).catch(() => []);
+  const [message] = await Array.fromAsync(messages).catch(() => []);
   return message?.offset === offset ? (message.key ?? null) : undefined;
 }
 
@@ -43,7 +43,7 @@ export async function firstHeld(
 ): Promise<HeldMessage | undefined> {
   if (!isHeld(described.info)) return undefined;
   const dead = described.group.deliveries({ status: 'dead', limit: 1 });
-  const [delivery] = (await optional(collect(dead))) ?? [];
+  const [delivery] = (await optional(Array.fromAsync(dead))) ?? [];
   if (delivery === undefined) return undefined;
   const { partition, offset, reason = '', error } = delivery;
   const stream = streamOf(described, delivery);

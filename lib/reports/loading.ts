@@ -1,13 +1,6 @@
 /** Loads the descriptions of many resources. */
 import { asFields } from '../wire/fields.ts';
 
-/** `Array.fromAsync`, which Node 20 lacks. */
-export async function collect<Item>(items: AsyncIterable<Item> | Iterable<Item>): Promise<Item[]> {
-  const all: Item[] = [];
-  for await (const item of items) all.push(item);
-  return all;
-}
-
 /** Undefined if the resource is gone or the caller may not read it. */
 export function optional<Value>(request: Promise<Value>): Promise<Value | undefined> {
   return request.catch((error) => {

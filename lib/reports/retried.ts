@@ -2,7 +2,7 @@
 import type { Client, GroupInfo } from '../client/connect.ts';
 import { type Finding, isHeld, isStoppedAt, STUCK_MS, stopText } from './diagnosis.ts';
 import type { DescribedGroup } from './held.ts';
-import { collect, loadEach, optional } from './loading.ts';
+import { loadEach, optional } from './loading.ts';
 
 interface Oldest {
   readonly stream: string;
@@ -61,7 +61,7 @@ async function diagnoseOldest(
 ): Promise<Finding | undefined> {
   const page = { limit: 1, ...(offset > 0 && { startAfter: `${offset - 1}` }) };
   const [delivery] =
-    (await optional(collect(client.group({ stream, name }).deliveries(page)))) ?? [];
+    (await optional(Array.fromAsync(client.group({ stream, name }).deliveries(page)))) ?? [];
   if (delivery?.offset !== offset || delivery.status === 'dead') return undefined;
   const failures = delivery.attempt - 1;
   if (!isStoppedAt({ failures, ageMs })) return undefined;

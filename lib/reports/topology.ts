@@ -3,14 +3,14 @@
 import type { Client, GroupInfo, QueueInfo } from '../client/connect.ts';
 import { HIDDEN_NAME } from './dead-letter-text.ts';
 import type { Finding } from './diagnosis.ts';
-import { collect, loadEach, optional } from './loading.ts';
+import { loadEach, optional } from './loading.ts';
 
 /** One page of a list. */
 export const LISTED_MAX = 1_000;
 
 /** The super stream of each partition. */
 export async function partitionOwners(client: Client): Promise<Map<string, string>> {
-  const all = (await optional(collect(client.superStreams({ limit: LISTED_MAX })))) ?? [];
+  const all = (await optional(Array.fromAsync(client.superStreams({ limit: LISTED_MAX })))) ?? [];
   return new Map(
     all.flatMap(({ name, binding_keys, partition_count: length }) =>
       (binding_keys ?? Array.from({ length }, (_, at) => at)).map(
@@ -41,7 +41,7 @@ export async function deadLetterQueues(
   ];
   const exchanges = new Set(routes.flatMap(([name]) => (name ? `${name}` : [])));
   const bound = await loadEach([...exchanges], undefined, (name) =>
-    optional(collect(client.exchange(name).bindings({ limit: LISTED_MAX }))),
+    optional(Array.fromAsync(client.exchange(name).bindings({ limit: LISTED_MAX }))),
   );
   const names = new Set(routes.flatMap(([name, key]) => (name === '' && key ? `${key}` : [])));
   for (const { destination, destination_type, routing_key, source } of bound.flat()) {

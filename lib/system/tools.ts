@@ -1,7 +1,4 @@
-/**
- * Finds Node 24, osls and esbuild. None is a dependency of the package: they are large,
- * and `node` would replace the host project's own. npm installs them into a cache on first use.
- */
+/** Finds osls and esbuild. They are too large to be dependencies, so npm installs them into a cache on first use. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,29 +12,6 @@ import { asFields } from '../wire/fields.ts';
 
 const require = createRequire(import.meta.url);
 const versionOf = (name: string): string => require('varve/package.json').devDependencies[name];
-
-/** The store needs `node:sqlite` and other APIs of Node 24. */
-export const HAS_NODE_24 = Number.parseInt(process.versions.node, 10) >= 24;
-
-export async function node24(): Promise<string> {
-  if (process.env['VARVE_NODE']) return process.env['VARVE_NODE'];
-  if (HAS_NODE_24) return process.execPath;
-  const { platform, arch } = process;
-  const isWindows = platform === 'win32';
-  // The `node` package downloads these in an install script, which many setups disable.
-  const prefix = platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node';
-  const name = `${prefix}-${isWindows ? 'win' : platform}-${arch}`;
-  const folder = await cached(
-    name,
-    versionOf('node'),
-    `this needs Node 24, and you run ${process.version}`,
-  ).catch((cause: Error) => {
-    throw new Error(`${cause.message}; run varve with Node 24, or set VARVE_NODE to its path`, {
-      cause,
-    });
-  });
-  return join(folder, 'bin', isWindows ? 'node.exe' : 'node');
-}
 
 export async function osls(): Promise<string> {
   return join(await toolFolder('osls', 'deploying needs osls'), 'bin', 'serverless.js');
@@ -63,7 +37,8 @@ export function cacheFolder(): string {
   return resolve(VARVE_CACHE || join(XDG_CACHE_HOME || join(homedir(), '.cache'), 'varve'));
 }
 
-async function cached(name: string, version: string, reason: string): Promise<string> {
+/** Returns the folder of the package, which npm installs unless the cache has it. */
+export async function cached(name: string, version: string, reason: string): Promise<string> {
   const cache = cacheFolder();
   const folder = join(cache, `${name}-${version}`);
   const installed = join(folder, 'node_modules', name);

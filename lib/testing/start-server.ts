@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { node24 } from '../system/tools.ts';
 
 export interface ServerOptions {
   /** A free port by default. */
@@ -29,13 +28,12 @@ export interface Server extends AsyncDisposable {
 
 /** Resolves once the server accepts requests. It stops when this process exits, at the latest. */
 export async function startServer(options: ServerOptions = {}): Promise<Server> {
-  const node = await node24();
   const { port = 0, args = [], data = mkdtempSync(join(tmpdir(), 'varve-')) } = options;
   const entry = fileURLToPath(new URL('../server/server.ts', import.meta.url));
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^(?:VARVE_|NODE_OPTIONS$)/.test(name),
   );
-  const child = spawn(node, [entry, `--port=${port}`, `--data=${data}`, ...args], {
+  const child = spawn(process.execPath, [entry, `--port=${port}`, `--data=${data}`, ...args], {
     env: { ...Object.fromEntries(inherited), ...options.env, VARVE_SUPERVISED: '1' },
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });

@@ -7,9 +7,6 @@ export function isFields(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** `JSON`, whose declaration lacks `rawJSON`. Node 20 lacks the method too. */
-export type JsonWithRaw = JSON & { rawJSON(text: string | undefined): unknown };
-
 /** Lets any value be asked for a field, whose type is then unknown. `null` and `undefined` have none. */
 export function asFields(value: unknown): Fields {
   // biome-ignore lint/plugin: this is where its result gets a type.

@@ -41,6 +41,8 @@ export interface EmulatorOptions {
   readonly port?: number;
   /** The path of a Python script that runs in place of its program. */
   readonly launcher?: string;
+  /** The path of the Node that runs functions. By default the one that runs this. */
+  readonly node?: string;
   /** Cancels the installation. */
   readonly signal?: AbortSignal;
 }
@@ -69,6 +71,7 @@ export async function startEmulator({
   auth = false,
   port: wanted = 0,
   launcher,
+  node = process.execPath,
   signal,
   onLog,
 }: EmulatorOptions = {}): Promise<Emulator> {
@@ -82,14 +85,12 @@ export async function startEmulator({
   const forwardLog = `${FORWARD_LOG}?${new URLSearchParams({ file: logFile })}`;
   // The emulator's own worker calls url.parse, which would warn at every cold start.
   const nodeOptions = `--disable-warning=DEP0169 --import=${PROMPT_LOG} --import=${forwardLog}`;
-  const wrapperFolder = writeNodeWrapper(folder, nodeOptions);
+  const wrapperFolder = writeNodeWrapper(folder, node, nodeOptions);
   const child = spawn(command, launcher ? [launcher] : [], {
     stdio: ['ignore', 'ignore', 'inherit'],
     env: {
-      // Functions run on the first `node` in PATH: the one that runs this.
-      PATH: [wrapperFolder, dirname(process.execPath), '/usr/local/bin', '/usr/bin', '/bin'].join(
-        delimiter,
-      ),
+      // Functions run on the first `node` in PATH.
+      PATH: [wrapperFolder, dirname(node), '/usr/local/bin', '/usr/bin', '/bin'].join(delimiter),
       HOME: folder,
       TMPDIR: folder,
       LANG: 'C.UTF-8',
@@ -125,11 +126,11 @@ export async function startEmulator({
 }
 
 /** A function's own NODE_OPTIONS replace the emulator's, so this `node` combines them. Returns its folder. */
-function writeNodeWrapper(parent: string, nodeOptions: string): string {
+function writeNodeWrapper(parent: string, node: string, nodeOptions: string): string {
   const folder = join(parent, 'bin');
   const script = `#!/bin/sh
 export NODE_OPTIONS=${shellWord(nodeOptions)}" $NODE_OPTIONS"
-exec ${shellWord(process.execPath)} "$@"
+exec ${shellWord(node)} "$@"
 `;
   mkdirSync(folder);
   writeFileSync(join(folder, 'node'), script, { mode: 0o700 });

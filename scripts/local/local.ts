@@ -28,9 +28,6 @@ export interface LocalOptions {
 /** Returns the exit code. */
 export async function runLocal(options: LocalOptions): Promise<number> {
   const signal = interruptSignal();
-  // On an older Node this is a child of the command, and must not outlive it.
-  if (process.env['VARVE_SUPERVISED'])
-    process.once('disconnect', () => process.emit('SIGTERM', 'SIGTERM'));
   try {
     await serveStack(options, signal);
     return 0;

@@ -15,6 +15,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
+const BOOTSTRAP = ['scripts/bootstrap.mjs', 'bin/require-node.js'];
 const SLOW_TO_STOP = `#!/bin/sh
 trap 'sleep 0.1; touch "$0.stopped"; exit 1' INT
 echo started
@@ -23,8 +24,7 @@ while :; do sleep 0.02; done`;
 test('an interrupted installation ends only after npm has cleaned up', async () => {
   using folder = temporaryFolder();
   const at = (name) => join(folder.path, name);
-  for (const name of ['scripts/bootstrap.mjs', 'package.json', 'package-lock.json'])
-    cpSync(name, at(name));
+  for (const name of [...BOOTSTRAP, 'package.json', 'package-lock.json']) cpSync(name, at(name));
   writeFileSync(at('npm'), SLOW_TO_STOP, { mode: 0o755 });
   const child = spawn(process.execPath, [at('scripts/bootstrap.mjs'), '--light'], {
     env: { PATH: `${folder.path}:${process.env.PATH}` },
@@ -36,6 +36,17 @@ test('an interrupted installation ends only after npm has cleaned up', async () 
 
   expect(existsSync(at('npm.stopped'))).toBe(true);
   expect(existsSync(at('.install.lock'))).toBe(false);
+});
+
+test.for(['scripts/bootstrap.mjs', 'bin/varve.js'])('%s refuses an older Node', (program) => {
+  const older = "Object.defineProperty(process.versions, 'node', { value: '24.21.0' })";
+
+  const run = spawnSync(process.execPath, [`--import=data:text/javascript,${older}`, program], {
+    encoding: 'utf8',
+  });
+
+  expect(run.stderr).toMatch(/^varve: Node 26 or newer is needed/);
+  expect(run.status).toBe(1);
 });
 
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
@@ -57,7 +68,7 @@ function createCheckout() {
   const dependencies = { own: `file:${at('own.tgz')}` };
   write('clone/package.json', { name: 'clone', dependencies, devDependencies: {} });
   write('clone/package-lock.json', lockOf('2.0.0'));
-  cpSync('scripts/bootstrap.mjs', at('clone/scripts/bootstrap.mjs'));
+  for (const name of BOOTSTRAP) cpSync(name, at(`clone/${name}`));
   return {
     ...folder,
     at,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeEventBatch } from '../../lib/client/read/event-batch.ts';
 import { ClientError } from '../../lib/client/shared/client-error.ts';
@@ -22,8 +22,8 @@ describe('a message in an SSE event', () => {
     );
   });
 
-  test('P10: decodes arbitrary bytes from base64', () => {
-    fc.assert(
+  test('P10: decodes arbitrary bytes from base64', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const base64 = Buffer.from(bytes).toString('base64');
         const { messages } = decode(batch(`{${position},"base64":"${base64}"}`));

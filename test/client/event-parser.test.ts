@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { EventParser } from '../../lib/client/read/event-parser.ts';
 import { ClientError } from '../../lib/client/shared/client-error.ts';
@@ -28,13 +28,13 @@ describe('the parser handles events', () => {
     expect(parse(text)).toEqual(events);
   });
 
-  test('identically however the bytes are split', () => {
+  test('identically however the bytes are split', async () => {
     const text =
       'event: batch\r\nid: 1\ndata: {"a":"ö🜁"}\n\n: x\ndata: 1\ndata:\n\n\ndata: ende\n\n';
     const bytes = utf8(text);
     const whole = parse(text);
     expect(whole).toHaveLength(3);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(bytes.length)), (cuts) => {
         const boundaries = [0, ...cuts.sort((a, b) => a - b), bytes.length];
         const pieces = boundaries.slice(1).map((end, index) => bytes.slice(boundaries[index], end));

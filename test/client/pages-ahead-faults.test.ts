@@ -1,6 +1,6 @@
 /** Compares a replay with a full scan, while changes and failures meet the pages that it has requested ahead. */
 import { setImmediate as turn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import type { Gap } from '../../lib/client/read/page.ts';
 import { createAwsContext } from '../../lib/stores/aws/create-context.ts';

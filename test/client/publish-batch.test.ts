@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   type BatchEntry,
@@ -19,9 +19,9 @@ const entriesOf = (sizes: readonly number[], ids?: readonly number[]): BatchEntr
   });
 
 describe('a batch', () => {
-  test('P6: fills a request without exceeding its limits', () => {
+  test('P6: fills a request without exceeding its limits', async () => {
     const size = fc.oneof(fc.nat(100), fc.nat(1_100_000));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(size, { minLength: 1 }),
         fc.integer({ min: 1, max: 9 }),

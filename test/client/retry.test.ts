@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ClientError } from '../../lib/client/shared/client-error.ts';
 import {
@@ -22,8 +22,8 @@ test.each<[failures: number, random: number, ms: number]>([
   expect(backoffMs(failures, policy, () => random)).toBeCloseTo(ms);
 });
 
-test('the back-off never exceeds maxMs', () => {
-  fc.assert(
+test('the back-off never exceeds maxMs', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 5_000 }),
       fc.double({ min: 0, max: 0.99, noNaN: true }),

@@ -194,7 +194,7 @@ test('LR16: a webhook has the type of each framework’s handler', () => {
 
   createServer(hook);
   fastify().post('/', hook);
-  new Hono().post('/', (c) => hook(c.req.raw)).mount('/hook', hook);
+  new Hono().post('/', (c) => hook(c.req.raw));
   expectTypeOf<Parameters<typeof hook>>().toEqualTypeOf<[Request]>();
   expectTypeOf(hook).toExtend<
     (request: Request, env: object, context: object) => Promise<Response>

@@ -1,5 +1,5 @@
 /** The console's pure functions. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { paceOf } from '../../lib/console/groups/pace.ts';
 import { surveyOf } from '../../lib/console/health/survey.ts';
@@ -39,8 +39,8 @@ test.for([
   expect(paceOf(samples)).toEqual(pace);
 });
 
-test('indents JSON like JSON.stringify', () => {
-  fc.assert(
+test('indents JSON like JSON.stringify', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
       expect(indentJson(JSON.stringify(value, null, '\t'))).toBe(JSON.stringify(value, null, 2));
     }),

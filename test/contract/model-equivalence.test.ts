@@ -1,5 +1,5 @@
 /** After any command sequence, each store's results and observable state equal those of the reference store. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { IS_FULL } from '../support/full-run.ts';
 import { openAwsInMemoryUnderTest, openAwsPairUnderTest } from './aws-under-test.ts';

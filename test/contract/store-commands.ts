@@ -1,6 +1,6 @@
 /** Random command sequences that any store can run. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { dueMsOf } from '../../lib/core/delayed/delayed-id.ts';
 import type { Delay } from '../../lib/core/log/append.ts';
 import type { Idempotency } from '../../lib/core/log/idempotency.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { quote } from '../../lib/core/quote.ts';
 
@@ -14,8 +14,8 @@ test.each([
   expect(quote(text)).toBe(shown);
 });
 
-test('returns one short line for any input', () => {
-  fc.assert(
+test('returns one short line for any input', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (text) => {
       expect(quote(text)).toMatch(/^"[^\p{Cc}\p{Cs}\u2028\u2029]{0,400}"$/u);
     }),

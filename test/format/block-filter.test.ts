@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { FilterPart, GeoPoint, MessageFilter } from '../../lib/core/filter/filter.ts';
 import { createBlockFilter } from '../../lib/stores/format/segments/block-filter.ts';
@@ -109,12 +109,12 @@ describe("G2 G3 G4: the block filter compares an area with a block's bounds", ()
   });
 
   // Deliberately naive: only the distance decides whether a point is within the radius.
-  test('and never skips a point within the radius', () => {
+  test('and never skips a point within the radius', async () => {
     const point = fc.record({
       lat: fc.double({ min: -90, max: 90, noNaN: true }),
       lon: fc.double({ min: -180, max: 180, noNaN: true }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(point, point, (from, to) => {
         const km = Math.max(distanceKm(from, to), 1e-9);
         const parts = [radius(to.lat, to.lon, km)];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
 import {
@@ -36,7 +36,7 @@ const placed = (lat: unknown, lon: unknown) =>
   message({ headers: { 'x-geo-lat': lat, 'x-geo-lon': lon } });
 
 describe('a summary', () => {
-  test('never rules out a value, key or location that is present', () => {
+  test('never rules out a value, key or location that is present', async () => {
     const value = fc.string({ unit: 'binary', maxLength: 8 });
     const part = fc.record({
       key: fc.string({ maxLength: 8 }),
@@ -44,7 +44,7 @@ describe('a summary', () => {
       lat: fc.double({ min: -90, max: 90, noNaN: true }),
       lon: fc.double({ min: -180, max: 180, noNaN: true }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(part, { maxLength: 5 }), { maxLength: 5 }), (chunks) => {
         const parts = chunks.flat();
         const summary = summarize(
@@ -106,8 +106,8 @@ describe('a summary', () => {
     expect(summarize([placed(91, 0)]).bounds).toBeUndefined();
   });
 
-  test('accepts records of every form', () => {
-    fc.assert(
+  test('accepts records of every form', async () => {
+    await fc.assert(
       fc.property(fc.array(wireRecord, { maxLength: 10 }), (records) => {
         const summary = summarize(records);
         const keys = records.flatMap(({ key }) => (key === undefined ? [] : [key]));
@@ -116,10 +116,10 @@ describe('a summary', () => {
     );
   });
 
-  test('never rules out a header value that is present', () => {
+  test('never rules out a header value that is present', async () => {
     const value = fc.oneof(fc.string({ maxLength: 6 }), fc.double(), fc.integer(), fc.boolean());
     const headers = fc.dictionary(fc.string({ minLength: 1, maxLength: 3 }), value, { maxKeys: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(headers, { maxLength: 300 }), (all) => {
         const summary = summarize(all.map((one) => message({ headers: one })));
         const texts = all.flatMap((one) => Object.entries(JSON.parse(JSON.stringify(one))));

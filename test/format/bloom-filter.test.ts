@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BloomBuilder, mayContain } from '../../lib/stores/format/segments/bloom-filter.ts';
 
@@ -11,9 +11,9 @@ function bloomOf(entries: Iterable<string | Uint8Array>): Uint8Array {
 const numbered = (prefix: string, count: number) =>
   Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
 
-test('there are no false negatives', () => {
+test('there are no false negatives', async () => {
   const entry = fc.oneof(fc.string({ unit: 'binary' }), fc.uint8Array({ maxLength: 30 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry), (entries) => {
       const bloom = bloomOf(entries);
       expect(entries.filter((added) => !mayContain(bloom, added))).toEqual([]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { bytesFrom, withoutFirst, withoutSkipped } from '../../lib/stores/format/chunk-content.ts';
 import { batchOf } from '../support/batches.ts';
@@ -19,8 +19,8 @@ test('D4: withoutFirst drops the leading messages of a batch', () => {
   expect(withoutFirst(BATCH, 0)).toBe(BATCH);
 });
 
-test('M3 D4: withoutSkipped drops duplicates at any position', () => {
-  fc.assert(
+test('M3 D4: withoutSkipped drops duplicates at any position', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.string(), fc.boolean()), { minLength: 1 }),
       fc.nat(5),

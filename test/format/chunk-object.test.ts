@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeChunkObject, encodeChunkObject } from '../../lib/stores/format/chunk-object.ts';
 import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
@@ -14,13 +14,13 @@ test("an object's chunks round-trip in order", () => {
   expect(decodeChunkObject(encodeChunkObject(PARTS), 'it')).toEqual(PARTS);
 });
 
-test('P10: arbitrary chunks round-trip', () => {
+test('P10: arbitrary chunks round-trip', async () => {
   const part = fc.record({
     bodies: fc.array(fc.string(), { minLength: 1, maxLength: 5 }),
     jsonChecked: fc.boolean(),
     wait: fc.nat(100_000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { minLength: 1, maxLength: 8 }), (requests) => {
       let timeMs = 0;
       const parts = requests.map(({ bodies, jsonChecked, wait }) => {

@@ -1,7 +1,7 @@
 import { throws } from 'node:assert';
 import { readFileSync } from 'node:fs';
 import { crc32, zstdCompressSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type ChunkContent, decodeChunk, encodeChunk } from '../../lib/stores/format/chunk.ts';
 import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
@@ -40,8 +40,8 @@ function golden(name: string): Uint8Array {
 }
 
 describe('a chunk', () => {
-  test('survives the round trip', () => {
-    fc.assert(
+  test('survives the round trip', async () => {
+    await fc.assert(
       fc.property(content, (original) => {
         expect(decode(encodeChunk(original))).toEqual(original);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { firstOf, type OffsetRuns, runOf, runsOf } from '../../lib/core/groups/offset-runs.ts';
 import { encodeOffsetSet, readOffsetSet } from '../../lib/stores/format/offset-set.ts';
@@ -12,8 +12,8 @@ function roundTrip(runs: OffsetRuns, base: number): OffsetRuns {
   return read;
 }
 
-test('an offset set round-trips', () => {
-  fc.assert(
+test('an offset set round-trips', async () => {
+  await fc.assert(
     fc.property(someRuns, fc.nat(10), (runs, below) => {
       const base = Math.max((firstOf(runs) ?? 0) - below, 0);
       expect(roundTrip(runs, base)).toEqual(runs);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
 import {
@@ -6,14 +6,14 @@ import {
   encodePublisherMeta,
 } from '../../lib/stores/format/publisher-meta.ts';
 
-test('publisher metadata round-trips', () => {
+test('publisher metadata round-trips', async () => {
   const metas = fc.record({
     count: fc.maxSafeNat(),
     duplicates: fc.maxSafeNat(),
     delta: fc.maxSafeNat(),
     gaps: fc.maxSafeNat(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(metas, (meta) => {
       expect(decodePublisherMeta(encodePublisherMeta(meta), 'it')).toEqual(meta);
     }),

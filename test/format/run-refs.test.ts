@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
 import { decodeRunRefs, encodeRunRefs, type RunRefs } from '../../lib/stores/format/run-refs.ts';
@@ -39,8 +39,8 @@ const run = fc
   });
 
 describe('the refs of a run', () => {
-  test('survive the round trip', () => {
-    fc.assert(
+  test('survive the round trip', async () => {
+    await fc.assert(
       fc.property(run, (original) => {
         expect(decode(encodeRunRefs(original))).toEqual(original);
       }),

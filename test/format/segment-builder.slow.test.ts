@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { noise } from '../support/noise.ts';
 import {
@@ -22,8 +22,8 @@ describe('a segment', () => {
     { minLength: 1, maxLength: 12 },
   );
 
-  test('P10: round-trips arbitrary chunks', () => {
-    fc.assert(
+  test('P10: round-trips arbitrary chunks', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), anyChunks, (start, parts) => {
         const first = Math.min(start, Number.MAX_SAFE_INTEGER - 1_000);
         let timeMs = 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { equalClaims } from '../../lib/core/groups/group-change.ts';
 import { NO_REQUEST } from '../../lib/core/groups/group-state.ts';
@@ -8,16 +8,16 @@ import { decodeClaim, encodeClaim } from '../../lib/stores/format/stored-claim.t
 import { at } from '../support/batches.ts';
 import { someClaim } from '../support/groups/delivery-values.ts';
 
-test('a claim round-trips', () => {
-  fc.assert(
+test('a claim round-trips', async () => {
+  await fc.assert(
     fc.property(someClaim, (claim) => {
       expect(decodeClaim(encodeClaim(claim), claim.n, 'it')).toEqual(claim);
     }),
   );
 });
 
-test('claims are equal exactly when their encodings are', () => {
-  fc.assert(
+test('claims are equal exactly when their encodings are', async () => {
+  await fc.assert(
     fc.property(someClaim, someClaim, fc.boolean(), (claim, other, isSame) => {
       const second = isSame ? { ...claim } : { ...other, n: claim.n };
       const areEqual = Buffer.from(encodeClaim(claim)).equals(encodeClaim(second));

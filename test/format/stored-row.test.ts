@@ -1,20 +1,20 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { equalRows } from '../../lib/core/groups/group-change.ts';
 import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
 import { decodeRow, encodeRow } from '../../lib/stores/format/stored-row.ts';
 import { someRow } from '../support/groups/delivery-values.ts';
 
-test('a row round-trips', () => {
-  fc.assert(
+test('a row round-trips', async () => {
+  await fc.assert(
     fc.property(someRow, (row) => {
       expect(decodeRow(encodeRow(row), 'it')).toEqual(row);
     }),
   );
 });
 
-test('rows are equal exactly when their encodings are', () => {
-  fc.assert(
+test('rows are equal exactly when their encodings are', async () => {
+  await fc.assert(
     fc.property(someRow, someRow, fc.boolean(), (row, other, isSame) => {
       const second = isSame ? { ...row } : other;
       const areEqual = Buffer.from(encodeRow(row)).equals(encodeRow(second));
@@ -23,8 +23,8 @@ test('rows are equal exactly when their encodings are', () => {
   );
 });
 
-test('a truncated or overlong row is rejected by name', () => {
-  fc.assert(
+test('a truncated or overlong row is rejected by name', async () => {
+  await fc.assert(
     fc.property(someRow, fc.nat(), (row, cut) => {
       const encoded = encodeRow(row);
       const short = encoded.subarray(0, cut % encoded.length);

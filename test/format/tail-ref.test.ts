@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CorruptChunk } from '../../lib/stores/format/corrupt-chunk.ts';
 import { decodeTailRef, encodeTailRef } from '../../lib/stores/format/tail-ref.ts';
@@ -7,7 +7,7 @@ import { encodeUlid } from '../../lib/stores/format/ulid.ts';
 const ulid = encodeUlid(1_795_946_400_000, '00112233445566778899');
 const REF = { ulid, count: 100, bytes: 262_144, timeMs: 1_795_946_400_003, opensSegment: false };
 
-test('a ref round-trips with arbitrary numbers', () => {
+test('a ref round-trips with arbitrary numbers', async () => {
   const refs = fc.record({
     ulid: fc.nat(2 ** 48 - 1).map((timeMs) => encodeUlid(timeMs, 'ab'.repeat(10))),
     count: fc.integer({ min: 1, max: 2 ** 40 }),
@@ -15,7 +15,7 @@ test('a ref round-trips with arbitrary numbers', () => {
     timeMs: fc.nat(2 ** 48),
     opensSegment: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(refs, (ref) => {
       expect(decodeTailRef(encodeTailRef(ref), 'it')).toEqual(ref);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   compareBytes,
@@ -31,8 +31,8 @@ test('only the first 20 digits of the randomness count', () => {
   expect(encodeUlid(5, `${'ab'.repeat(10)}cdef`)).toEqual(encodeUlid(5, 'ab'.repeat(10)));
 });
 
-test('the text and byte forms round-trip, and sort in the same order', () => {
-  fc.assert(
+test('the text and byte forms round-trip, and sort in the same order', async () => {
+  await fc.assert(
     fc.property(ulids, ulids, (a, b) => {
       expect(parseUlid(formatUlid(a))).toEqual(a);
       const byText = Math.sign(

@@ -1,5 +1,5 @@
 /** The custom resource of `varve/cdk`, and the check of definitions at synthesis. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { definitionErrors } from '../../lib/deploy/cdk/definitions.ts';
 import { runs } from '../support/property-runs.ts';

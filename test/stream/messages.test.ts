@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { consume, send, startBroker } from '../amqp/broker.ts';
 import { bearer, requireTokens } from '../support/tokens.ts';
@@ -80,7 +80,7 @@ test('RS5: any bytes return unchanged', async ({ client }) => {
     ORDER,
     Buffer.alloc(0),
     wideData,
-    ...fc.sample(generated, { seed: 1, numRuns: 600 }),
+    ...(await fc.sample(generated, { seed: 1, numRuns: 600 })),
   ];
   expect(new Set(await client.publish(sent))).toEqual(new Set([1]));
   await client.subscribe(0, 's');

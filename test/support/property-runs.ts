@@ -1,5 +1,5 @@
 /** Vitest setup file. Property tests use a fixed seed, except in `npm run test:full`, which explores new cases. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { IS_FULL } from './full-run.ts';
 
 if (!IS_FULL) fc.configureGlobal({ seed: 1 });

@@ -1,5 +1,5 @@
 /** Arbitrary records and frames for property tests. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { WireRecord } from '../../lib/wire/record.ts';
 
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength });

@@ -1,6 +1,6 @@
 import { throws } from 'node:assert';
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeFrames, encodeFrame, encodeFrameHeader, type Frame } from '../../lib/wire/frame.ts';
 import { decodeRecord, encodeRecords, type WireRecord } from '../../lib/wire/record.ts';
@@ -26,16 +26,16 @@ const encode = (frames: readonly Frame[]) =>
   new Uint8Array(Buffer.concat(frames.flatMap((each) => [encodeFrameHeader(each), each.records])));
 
 describe('frames', () => {
-  test('round-trip in sequence', () => {
-    fc.assert(
+  test('round-trip in sequence', async () => {
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 4 }), (frames) => {
         expect(decodeFrames(encode(frames))).toEqual(frames);
       }),
     );
   });
 
-  test('are rejected when truncated anywhere but at a frame boundary', () => {
-    fc.assert(
+  test('are rejected when truncated anywhere but at a frame boundary', async () => {
+    await fc.assert(
       fc.property(fc.array(frame, { minLength: 1, maxLength: 2 }), (frames) => {
         const encoded = encode(frames);
         const ends = frames.map((_, index) => encode(frames.slice(0, index)).length);
@@ -47,8 +47,8 @@ describe('frames', () => {
     );
   });
 
-  test('are identical when built from individually encoded messages', () => {
-    fc.assert(
+  test('are identical when built from individually encoded messages', async () => {
+    await fc.assert(
       fc.property(fc.array(wireRecord, { maxLength: 5 }), fc.boolean(), (records, isNamed) => {
         const publishingIds = isNamed ? records.map((_, index) => index * 300) : undefined;
         const each = records.map((record) => encodeRecords([record]));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { isJsonText } from '../../lib/wire/json-grammar.ts';
 import { bytes, parses } from './json-verdicts.ts';
@@ -10,9 +10,9 @@ const TOKENS = [
 ];
 
 describe('P10: isJsonText agrees with JSON.parse', () => {
-  test('for random token sequences', () => {
+  test('for random token sequences', async () => {
     const text = fc.array(fc.constantFrom(...TOKENS), { maxLength: 12 }).map((all) => all.join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(text, (input) => {
         expect(isJsonText(bytes(input))).toBe(parses(input));
       }),
@@ -20,14 +20,14 @@ describe('P10: isJsonText agrees with JSON.parse', () => {
     );
   });
 
-  test('for JSON with one character changed, inserted or removed', () => {
+  test('for JSON with one character changed, inserted or removed', async () => {
     const change = fc.record({
       text: fc.json({ maxDepth: 4, noUnicodeString: false }),
       at: fc.nat(),
       put: fc.constantFrom('', ...TOKENS),
       left: fc.integer({ min: 0, max: 2 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(change, ({ text, at, put, left }) => {
         const position = at % (text.length + 1);
         const changed = text.slice(0, position) + put + text.slice(position + left);

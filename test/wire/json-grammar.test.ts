@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { isJsonText, isPlainText } from '../../lib/wire/json-grammar.ts';
 import { bytes, parses } from './json-verdicts.ts';
 
 describe('P10: isJsonText agrees with JSON.parse', () => {
-  test('for valid JSON', () => {
-    fc.assert(
+  test('for valid JSON', async () => {
+    await fc.assert(
       fc.property(fc.json({ maxDepth: 6 }), fc.constantFrom('', ' ', '\n\t'), (text, space) => {
         expect(isJsonText(bytes(`${space}${text}${space}`))).toBe(true);
       }),
@@ -59,8 +59,8 @@ describe('P10: isJsonText agrees with JSON.parse', () => {
   });
 });
 
-test('P10: a text is plain exactly when JSON needs no escapes for it', () => {
-  fc.assert(
+test('P10: a text is plain exactly when JSON needs no escapes for it', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 20 }), (text) => {
       expect(isPlainText(bytes(text))).toBe(JSON.stringify(text) === `"${text}"`);
     }),

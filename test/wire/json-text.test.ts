@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { indexedEnd, isJsonText } from '../../lib/wire/json-grammar.ts';
 import {
@@ -119,7 +119,7 @@ function expectVerbatim(slice: string, tokens: Tokens): void {
 }
 
 describe('the fields of an object', () => {
-  test('are located, with their names decoded', () => {
+  test('are located, with their names decoded', async () => {
     const objects = members.chain((pairs) =>
       fc.record({
         pairs: fc.constant(pairs),
@@ -127,7 +127,7 @@ describe('the fields of an object', () => {
         before: fc.nat(5),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(objects, ({ pairs, text: object, before }) => {
         const source = bytes(`${'x'.repeat(before)}${object}`);
         const found = scanFields(source, before);
@@ -147,11 +147,11 @@ describe('the fields of an object', () => {
     );
   });
 
-  test('can be removed, leaving compact and otherwise verbatim text', () => {
+  test('can be removed, leaving compact and otherwise verbatim text', async () => {
     const objects = members.chain((pairs) =>
       fc.record({ pairs: fc.constant(pairs), text: spaced(objectTokens(pairs)) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         objects,
         fc.subarray(['a', 'b', '', '__proto__']),
@@ -167,7 +167,7 @@ describe('the fields of an object', () => {
   });
 });
 
-test('the elements of an array are located', () => {
+test('the elements of an array are located', async () => {
   const arrays = fc.array(value, { maxLength: 6 }).chain((values) =>
     fc.record({
       values: fc.constant(values),
@@ -175,7 +175,7 @@ test('the elements of an array are located', () => {
       before: fc.nat(5),
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(arrays, ({ values, text: array, before }) => {
       const source = bytes(`${'x'.repeat(before)}${array}`);
       const found = scanElements(source, before);
@@ -188,11 +188,11 @@ test('the elements of an array are located', () => {
   );
 });
 
-test('compacting removes only whitespace between tokens', () => {
+test('compacting removes only whitespace between tokens', async () => {
   const texts = value.chain((tokens) =>
     fc.record({ tokens: fc.constant(tokens), text: spaced(tokens) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(texts, ({ tokens, text: json }) => {
       const compact = string(compactJson(bytes(json)));
 
@@ -214,9 +214,9 @@ test('deep nesting is scanned without recursion', () => {
   ]);
 });
 
-test('scanning invalid JSON always terminates', () => {
+test('scanning invalid JSON always terminates', async () => {
   const characters = fc.constantFrom(...'{}[],:"\\ \n1ta');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: characters, maxLength: 30 }), (broken) => {
       const source = bytes(broken);
 

@@ -1,5 +1,5 @@
 import { throws } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   decodeRecord,
@@ -26,8 +26,8 @@ const full = {
 };
 
 describe('records', () => {
-  test('round-trip in sequence', () => {
-    fc.assert(
+  test('round-trip in sequence', async () => {
+    await fc.assert(
       fc.property(fc.array(wireRecord, { maxLength: 8 }), (records) => {
         const reader = new VarintReader(encodeRecords(records));
 
@@ -37,8 +37,8 @@ describe('records', () => {
     );
   });
 
-  test('are found and measured without being decoded', () => {
-    fc.assert(
+  test('are found and measured without being decoded', async () => {
+    await fc.assert(
       fc.property(fc.array(wireRecord, { maxLength: 8 }), (records) => {
         const encoded = encodeRecords(records);
         const reader = new VarintReader(encoded);
@@ -70,8 +70,8 @@ describe('records', () => {
 });
 
 describe('a malformed record', () => {
-  test('is rejected when truncated anywhere', () => {
-    fc.assert(
+  test('is rejected when truncated anywhere', async () => {
+    await fc.assert(
       fc.property(wireRecord, (record) => {
         const encoded = encodeRecords([record]);
         for (let length = 0; length < encoded.length; length++) {
@@ -98,8 +98,8 @@ describe('a malformed record', () => {
     expect(() => decode(Uint8Array.of(2, form, 0x61))).toThrow('unknown form bits');
   });
 
-  test('never moves a reader backwards, whatever the bytes', () => {
-    fc.assert(
+  test('never moves a reader backwards, whatever the bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const reader = new VarintReader(bytes);
         for (let position = 0; reader.position < bytes.length; position = reader.position) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   Malformed,
@@ -42,8 +42,8 @@ describe('a varint', () => {
     expect(read(...bytes)).toBe(number);
   });
 
-  test('round-trips within the maximum size', () => {
-    fc.assert(
+  test('round-trips within the maximum size', async () => {
+    await fc.assert(
       fc.property(value, (number) => {
         const bytes = encode(number);
         expect(bytes.length).toBeLessThanOrEqual(VARINT_BYTES_MAX);
@@ -52,8 +52,8 @@ describe('a varint', () => {
     );
   });
 
-  test('leaves the reader positioned at the next one', () => {
-    fc.assert(
+  test('leaves the reader positioned at the next one', async () => {
+    await fc.assert(
       fc.property(fc.array(value), (numbers) => {
         const bytes = numbers.flatMap((number) => [...encode(number)]);
         const reader = new VarintReader(Uint8Array.from(bytes));
@@ -64,8 +64,8 @@ describe('a varint', () => {
     );
   });
 
-  test('is rejected when truncated anywhere', () => {
-    fc.assert(
+  test('is rejected when truncated anywhere', async () => {
+    await fc.assert(
       fc.property(value, (number) => {
         const bytes = encode(number);
         for (let length = 0; length < bytes.length; length++) {

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import type { Client } from '../../client/connect.ts';
 import { quote } from '../../core/quote.ts';
-import { collect, loadEach } from '../../reports/loading.ts';
+import { loadEach } from '../../reports/loading.ts';
 import { Journal, type StreamPosition, withJournal } from './manifests.ts';
 import { EMPTY_FILE_BYTES, RowWriter } from './rows.ts';
 import { type ArchiveStore, type StoredVersion, sha256, streamFolder } from './stored-files.ts';
@@ -52,7 +52,7 @@ async function erasableVersions(
   let versions: StoredVersion[] = [];
   for (const own of new Set(streams.map((stream) => stream.name))) {
     await requireDeleted(client, own);
-    versions = versions.concat(await collect(store.versions(streamFolder(own))));
+    versions = versions.concat(await Array.fromAsync(store.versions(streamFolder(own))));
   }
   const erasable = versions.filter(
     ({ path, bytes }) => bytes !== EMPTY_FILE_BYTES && streams.some((one) => isFileOf(one, path)),

@@ -4,7 +4,6 @@ import type { Client } from '../../client/connect.ts';
 import { ClientError } from '../../client/shared/client-error.ts';
 import { matchesPieces } from '../../core/groups/routing-key-globs.ts';
 import { quote } from '../../core/quote.ts';
-import { collect } from '../../reports/loading.ts';
 import { FileBatches, type Written } from './file-batches.ts';
 import {
   type ArchiveEvent,
@@ -162,7 +161,7 @@ async function selectStreams(
   const owners = new Map<string, string>();
   for await (const { name, partition_count: partitions } of client.superStreams(list))
     for (let index = 0; index < partitions; index++) owners.set(`${name}-${index}`, name);
-  const listed = (await collect(client.streams(list))).filter(
+  const listed = (await Array.fromAsync(client.streams(list))).filter(
     ({ name }) => matches(name) || matches(owners.get(name)),
   );
   const known = new Set(state.streams.map(({ stream_id: id }) => id));

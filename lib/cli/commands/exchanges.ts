@@ -6,7 +6,6 @@ import type { KeptMessages } from '../../client/connect.ts';
 import { ClientError } from '../../client/shared/client-error.ts';
 import { delayedNote, FATES } from '../../reports/delayed.ts';
 import { keptNote } from '../../reports/kept.ts';
-import { collect } from '../../reports/loading.ts';
 import { UNBOUND_EFFECT } from '../../reports/setting-text.ts';
 import { actualKind, kindOf } from '../shared/advice.ts';
 import {
@@ -45,7 +44,7 @@ export function addExchanges(program: Command, context: Context): void {
         'name type delayed alternate_exchange bindings=binding_count',
         counts &&
           (async ({ name }) => ({
-            binding_count: (await collect(exchange(name).bindings())).length,
+            binding_count: (await Array.fromAsync(exchange(name).bindings())).length,
           })),
       ),
     );

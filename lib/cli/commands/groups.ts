@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import type { Client } from '../../client/connect.ts';
 import type { Group } from '../../client/resources/group.ts';
 import { errorText } from '../../reports/diagnosis.ts';
-import { collect, loadEach, optional } from '../../reports/loading.ts';
+import { loadEach, optional } from '../../reports/loading.ts';
 import { planDead } from '../../reports/plans.ts';
 import { groupRetriesText, shownSettings } from '../../reports/setting-text.ts';
 import { keyText, leftBehindNote, plural } from '../../reports/units.ts';
@@ -175,7 +175,7 @@ function addDeadListing(groups: Command, context: Context, group: GroupOf): void
     .option('--no-bodies', 'omit keys and bodies, which take a request for each')
     .action(async (stream, name, { bodies, ...options }) => {
       const onProgress = progressLines(context, 'found');
-      const dead = await collect(
+      const dead = await Array.fromAsync(
         group(stream, name).deliveries({ ...options, status: 'dead', onProgress }),
       );
       const { partitions } = await group(stream, name).info();

@@ -3,7 +3,6 @@
 import type { KeptMessages, KeptSelection, RedriveOptions } from '../../client/connect.ts';
 import { errorText } from '../../reports/diagnosis.ts';
 import { type KeptFailure, keptFailureOf } from '../../reports/kept.ts';
-import { collect } from '../../reports/loading.ts';
 import { planKept } from '../../reports/plans.ts';
 import { keyText, plural } from '../../reports/units.ts';
 import { confirmCount } from '../shared/confirm-count.ts';
@@ -40,7 +39,7 @@ export async function listKept(
 ): Promise<void> {
   const { kept, kind } = source;
   if (context.options.json)
-    return await context.write(messageLines(context, await collect(kept.list(flags))));
+    return await context.write(messageLines(context, await Array.fromAsync(kept.list(flags))));
   const rows = await keptRows(kept, kind, flags);
   const error = rows.some(({ detail }) => detail) ? ' error=detail' : '';
   await context.list(rows, `offset reason failed=failed_at key body=preview${error}`);

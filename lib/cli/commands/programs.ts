@@ -1,11 +1,8 @@
-/** Commands whose program is large or needs Node 24, and is therefore loaded only when it runs. */
-import { spawn } from 'node:child_process';
+/** Commands whose program is large, and is therefore loaded only when it runs. */
 import process from 'node:process';
-import { fileURLToPath } from 'node:url';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { LocalOptions } from '../../../scripts/local/local.ts';
 import { UsageError } from '../../core/usage-error.ts';
-import { HAS_NODE_24, node24, supervise } from '../../system/tools.ts';
 import { examples, flagsOf, notAFlag, repeated } from '../shared/arguments.ts';
 import { Context } from '../shared/context.ts';
 import { collecting } from '../shared/repeated-flags.ts';
@@ -28,15 +25,11 @@ const COPIES = [
   },
 ] as const;
 
-export function addPrograms(
-  program: Command,
-  context: Context,
-  commandLine: readonly string[],
-): void {
+export function addPrograms(program: Command, context: Context): void {
   addServe(program, context);
-  addBackupAndRestore(program, context, commandLine);
-  addAudit(program, context, commandLine);
-  addLocal(program, context, commandLine);
+  addBackupAndRestore(program, context);
+  addAudit(program, context);
+  addLocal(program, context);
   addUpgrade(program, context);
   addSmoke(program, context);
 }
@@ -45,18 +38,12 @@ function addServe(program: Command, context: Context): void {
   serveCommand(program).action(async (_, command: Command) => {
     refuseUrl(context, 'serve opens the store directly', '--data');
     warnOfToken(context, 'serve');
-    // The server's own entry starts sooner than this command would again. `args` lacks the global options.
-    if (!HAS_NODE_24) return runOnNode24('../../server/server.ts', program.args.slice(1));
     const { runServer } = await import('../../server/server.ts');
     await runServer(flagsOf(command));
   });
 }
 
-function addBackupAndRestore(
-  program: Command,
-  context: Context,
-  commandLine: readonly string[],
-): void {
+function addBackupAndRestore(program: Command, context: Context): void {
   for (const { direction, about, example } of COPIES) {
     withData(program.command(`${direction} <backup-folder>`))
       .description(about)
@@ -65,7 +52,6 @@ function addBackupAndRestore(
       .action(async (backup: string, options: Pick<BackupOptions, 'data'>) => {
         refuseUrl(context, `${direction} opens the store directly`, '--data');
         if (backup === '') throw new UsageError('<backup-folder> must be a folder');
-        if (!HAS_NODE_24) return restartOnNode24(commandLine);
         const { runBackup } = await import('../store/backup.ts');
         const json = context.options.json === true;
         process.exitCode = await runBackup({ ...options, direction, backup, json });
@@ -73,7 +59,7 @@ function addBackupAndRestore(
   }
 }
 
-function addAudit(program: Command, context: Context, commandLine: readonly string[]): void {
+function addAudit(program: Command, context: Context): void {
   withStore(program.command('audit'))
     .description('check a store for missing or corrupt data')
     .option('--region <name>', REGION_HELP)
@@ -103,7 +89,6 @@ function addAudit(program: Command, context: Context, commandLine: readonly stri
     )
     .action(async (options: AuditOptions) => {
       refuseUrl(context, 'audit opens the store directly', '--data');
-      if (!HAS_NODE_24) return restartOnNode24(commandLine);
       const { runAudit } = await import('../store/audit.ts');
       const { env } = context.host;
       const { store = env['VARVE_STORE'], table = env['VARVE_TABLE'] } = options;
@@ -114,7 +99,7 @@ function addAudit(program: Command, context: Context, commandLine: readonly stri
     });
 }
 
-function addLocal(program: Command, context: Context, commandLine: readonly string[]): void {
+function addLocal(program: Command, context: Context): void {
   program
     .command('local')
     .description('run the serverless stack on an AWS emulator')
@@ -128,7 +113,7 @@ function addLocal(program: Command, context: Context, commandLine: readonly stri
       'after',
       `
 Deploys the functions to an AWS emulator, and serves them on 127.0.0.1 until Ctrl-C. You can deploy
-your own functions to the same emulator. It needs Python 3.10 or newer, and keeps its data in memory.
+your own functions to the same emulator. It needs Python 3.15 or newer, and keeps its data in memory.
 With AWS_ENDPOINT_URL it uses that running emulator instead of starting one.`,
     )
     .addHelpText('after', examples('local', 'local --port 4700 --emulator-port 4766'))
@@ -138,7 +123,6 @@ With AWS_ENDPOINT_URL it uses that running emulator instead of starting one.`,
         throw new UsageError(
           '--emulator-port starts an emulator; omit it, or unset AWS_ENDPOINT_URL',
         );
-      if (!HAS_NODE_24) return restartOnNode24(commandLine);
       warnOfToken(context, 'local');
       const { runLocal } = await import('../../../scripts/local/local.ts');
       // The loaded bundle keeps connections open.
@@ -229,23 +213,9 @@ function refuseUrl(context: Context, reason: string, flag: string): void {
   if (context.options.url) throw new UsageError(`${reason}; use ${flag} instead of --url`);
 }
 
-/** Runs the same command line again, because a store needs Node 24. */
-async function restartOnNode24(args: readonly string[]): Promise<void> {
-  // Otherwise each child would start another.
-  if (process.env['VARVE_SUPERVISED'])
-    throw new Error(`VARVE_NODE must be the path of Node 24, not of Node ${process.versions.node}`);
-  await runOnNode24('../varve.ts', args);
-}
-
 function warnOfToken(context: Context, command: string): void {
   if (context.options.token === undefined) return;
   context.warn(
     `warning: ${command} ignores --token, which is for clients and protects nothing here; to require a login, see varve users --help or varve token --help`,
   );
-}
-
-async function runOnNode24(file: string, args: readonly string[]): Promise<void> {
-  const entry = fileURLToPath(new URL(file, import.meta.url));
-  const env = { ...process.env, VARVE_SUPERVISED: '1' };
-  await supervise(spawn(await node24(), [entry, ...args], { env, stdio: [0, 1, 2, 'ipc'] }));
 }

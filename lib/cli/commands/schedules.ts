@@ -2,7 +2,6 @@
 
 import type { Command } from 'commander';
 import type { ScheduleEntry } from '../../client/connect.ts';
-import { collect } from '../../reports/loading.ts';
 import { timingText } from '../../reports/units.ts';
 import {
   commandGroup,
@@ -27,7 +26,7 @@ export function addSchedules(program: Command, context: Context): void {
   listCommand(schedules)
     .description('list schedules')
     .action(async (options) => {
-      const all = await collect(context.client.schedules(options));
+      const all = await Array.fromAsync(context.client.schedules(options));
       await context.list(
         context.options.json ? all : all.map(row),
         'name destination timing state due last',

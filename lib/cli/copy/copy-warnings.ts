@@ -2,7 +2,7 @@
 import type { Stream, StreamInfo } from '../../client/connect.ts';
 import type { PublisherInfo } from '../../client/resources/stream.ts';
 import { quote } from '../../core/quote.ts';
-import { collect, optional } from '../../reports/loading.ts';
+import { optional } from '../../reports/loading.ts';
 import { isCopyOf, latestRecord, originOf, type Selection } from './progress.ts';
 import { restorePoint } from './source.ts';
 
@@ -11,7 +11,7 @@ const NAMED_GROUPS_MAX = 5;
 /** A group with a hold keeps a model, which usually skips the offsets that it has seen. */
 export async function holdWarning(source: Stream, info: StreamInfo): Promise<string | undefined> {
   if (info.groups.length === 0) return undefined;
-  const groups = (await optional(collect(source.groups()))) ?? [];
+  const groups = (await optional(Array.fromAsync(source.groups()))) ?? [];
   const names = groups
     .filter(({ settings }) => settings['on_failure'] === 'hold')
     .map(({ name }) => quote(name));

@@ -6,7 +6,7 @@ import { ClientError } from '../../client/shared/client-error.ts';
 import { PUBLISHERS_PER_STREAM_MAX } from '../../core/log/limits.ts';
 import { quote } from '../../core/quote.ts';
 import { partitionRouter } from '../../core/super-streams/partition-router.ts';
-import { collect, loadEach } from '../../reports/loading.ts';
+import { loadEach } from '../../reports/loading.ts';
 import { actualKind } from '../shared/advice.ts';
 import type { Line } from '../shared/upload.ts';
 import { ID_HEADER, OFFSET_HEADER } from './copied-message.ts';
@@ -95,7 +95,7 @@ export async function loadRecords(
   const records = new Map<Partition, PublisherInfo>();
   const publishers: PublisherInfo[] = [];
   await loadEach(partitions, undefined, async (partition) => {
-    const all = await collect(client.stream(partition.stream).publishers());
+    const all = await Array.fromAsync(client.stream(partition.stream).publishers());
     publishers.push(...all);
     const own = latestRecord(all.filter(({ name }) => name.startsWith(publisherPrefix(copyId))));
     if (own !== undefined) records.set(partition, own);
@@ -111,7 +111,9 @@ async function requireNew(
   { stream, first }: Partition,
   { copyId, assumeNew }: { readonly copyId: string; readonly assumeNew: boolean },
 ): Promise<void> {
-  const [last] = await collect(client.read({ stream, filter: { [ID_HEADER]: copyId }, newest: 1 }));
+  const [last] = await Array.fromAsync(
+    client.read({ stream, filter: { [ID_HEADER]: copyId }, newest: 1 }),
+  );
   const cause = `${quote(stream)} keeps only its latest ${PUBLISHERS_PER_STREAM_MAX} publishers`;
   if (last !== undefined)
     throw new Error(

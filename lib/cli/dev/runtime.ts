@@ -1,4 +1,4 @@
-/** The child process of `varve dev`, on Node 24. Its first message is the handler's bundle, and each later one a call. */
+/** The child process of `varve dev`. Its first message is the handler's bundle, and each later one a call. */
 
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -27,8 +27,7 @@ export interface Call {
 
 /** `result` is JSON. */
 export type Reply =
-  | { readonly result: string }
-  | { readonly error: string; readonly thrown?: Thrown };
+  { readonly result: string } | { readonly error: string; readonly thrown?: Thrown };
 
 /** As Lambda reports it. */
 interface Thrown {

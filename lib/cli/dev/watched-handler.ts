@@ -1,9 +1,10 @@
 /** Bundles a handler whenever one of its files is saved, and runs it in a child process, one call at a time. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { dirname, resolve as resolvePath } from 'node:path';
+import process from 'node:process';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { loadEsbuild, node24 } from '../../system/tools.ts';
+import { loadEsbuild } from '../../system/tools.ts';
 import { type Compiler, ownLocations } from './own-locations.ts';
 import type { Call, Load, Reply } from './runtime.ts';
 
@@ -90,7 +91,6 @@ export class WatchedHandler {
   #child: ChildProcess | undefined;
   #watcher: { dispose(): Promise<void> } | undefined;
   #queue: Promise<unknown> = Promise.resolve();
-  #node = '';
   #isClosed = false;
 
   constructor(options: HandlerOptions) {
@@ -100,7 +100,6 @@ export class WatchedHandler {
   async watch(): Promise<void> {
     const { file, envFiles, external, onLoad } = this.#options;
     const esbuild = (await loadEsbuild()) as Esbuild;
-    this.#node = await node24();
     const reload = (build: Build) =>
       this.#inTurn(async () => {
         this.#kill();
@@ -169,7 +168,7 @@ export class WatchedHandler {
     if (this.#source === undefined || this.#isClosed) return undefined;
     const runtime = fileURLToPath(new URL('./runtime.ts', import.meta.url));
     const flags = ['--enable-source-maps', '--experimental-import-meta-resolve'];
-    const child = spawn(this.#node, [...flags, runtime], {
+    const child = spawn(process.execPath, [...flags, runtime], {
       env,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });

@@ -4,7 +4,6 @@ import { Buffer } from 'node:buffer';
 import type { OutgoingMessage } from '../../client/publish/outgoing-message.ts';
 import { OWN_TIMESTAMP } from '../../client/publish/outgoing-message.ts';
 import { type Members, recordOf, stringOf, textOf } from '../../client/shared/message-object.ts';
-import type { JsonWithRaw } from '../../wire/fields.ts';
 import { isJsonText, jsonValueEnd } from '../../wire/json-grammar.ts';
 import { type JsonPiece, scanElements, scanFields } from '../../wire/json-text.ts';
 import { IDEMPOTENCY_KEY_BYTES_MAX } from '../../wire/request-limits.ts';
@@ -95,10 +94,9 @@ export function printedMessage(line: Buffer): OutgoingMessage & { readonly body:
   };
 }
 
-function exactNumber(name: string, value: unknown, context?: { source: string }): unknown {
-  if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value;
-  if (context) return (JSON as JsonWithRaw).rawJSON(context.source);
-  throw new Error(`the number in "${name}" would be rounded; run varve with Node 22 or later`);
+function exactNumber(_name: string, value: unknown, { source }: { source?: string }): unknown {
+  const isRounded = typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  return isRounded && source ? JSON.rawJSON(source) : value;
 }
 
 /** Advice for input that probably needs another format. `bodies` are its first lines, or the whole of a JSON file. */

@@ -9,8 +9,6 @@ import { paginateListObjectsV2 } from '@aws-sdk/client-s3';
 import { connect } from '../../client/connect.ts';
 import { settledStatus } from '../../deploy/stage/remove-stage.ts';
 import type { Finding } from '../../deploy/stage/stage.ts';
-import { collect } from '../../reports/loading.ts';
-import { node24 } from '../../system/tools.ts';
 import { asFields } from '../../wire/fields.ts';
 import { expectEqual, type Page, publish, Skipped, texts } from '../smoke/checks.ts';
 import { type Files, stackError, submit, templateOf } from './disposable-stage.ts';
@@ -126,7 +124,9 @@ export const TRIALS: readonly Trial[] = [
       const { account, bucket: Bucket } = context.stage;
       const { stream_id } = await clientOf(context).stream(context.name).describe();
       const isInBucket = async () => {
-        const pages = await collect(paginateListObjectsV2({ client: account.s3 }, { Bucket }));
+        const pages = await Array.fromAsync(
+          paginateListObjectsV2({ client: account.s3 }, { Bucket }),
+        );
         return pages.some(({ Contents }) => Contents?.some(({ Key }) => Key?.includes(stream_id)));
       };
       await publish(context, { text: 'small' });
@@ -186,7 +186,7 @@ export const REQUEST_TRIALS: readonly Trial[] = [
       const stream = clientOf(context).stream(context.name);
       const bodies = range(4).map(() => randomBytes(2 ** 20 - 256));
       await stream.publish(bodies.map((body) => ({ body })));
-      const read = await collect(stream.read({ from: 0, signal: context.signal }));
+      const read = await Array.fromAsync(stream.read({ from: 0, signal: context.signal }));
       const isIntact = Buffer.concat(read.map(({ body }) => body)).equals(Buffer.concat(bodies));
       expectEqual('intact', isIntact, true);
     },
@@ -351,10 +351,10 @@ export const AUDIT: Trial = {
       `--bucket=${stage.bucket}`,
       `--table=${stage.name}`,
     ];
-    await node24()
-      .then((node) => promisify(execFile)(node, args, { env, signal }))
-      .catch(({ code, stdout, stderr, message }) => {
+    await promisify(execFile)(process.execPath, args, { env, signal }).catch(
+      ({ code, stdout, stderr, message }) => {
         throw code === 1 ? new Error(stdout || stderr) : new Skipped(stderr || message);
-      });
+      },
+    );
   },
 };

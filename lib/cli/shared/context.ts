@@ -6,7 +6,7 @@ import { type Client, connect } from '../../client/connect.ts';
 import { headerWarnings, type Warning, warningsOf } from '../../client/shared/options.ts';
 import { printable, printableLines } from '../../core/quote.ts';
 import { UsageError } from '../../core/usage-error.ts';
-import { collect, loadEach, optional } from '../../reports/loading.ts';
+import { loadEach, optional } from '../../reports/loading.ts';
 import { asFields } from '../../wire/fields.ts';
 import { type Address, parseAddress } from './address.ts';
 import { rejectWrappedResult } from './foreign-responses.ts';
@@ -105,7 +105,7 @@ export class Context {
   }
 
   async list(listing: AsyncIterable<object> | Iterable<object>, columns: string): Promise<void> {
-    const items = await collect(listing);
+    const items = await Array.fromAsync(listing);
     await this.write(
       `${this.options.json ? JSON.stringify(items) : table(items, columns.split(' '))}\n`,
     );
@@ -117,7 +117,7 @@ export class Context {
     columns: string,
     describe: false | ((item: Item) => Promise<object>),
   ): Promise<void> {
-    const items = await collect(listing);
+    const items = await Array.fromAsync(listing);
     if (!describe) return this.list(items, columns);
     const counted = await loadEach(items, undefined, async (item) => ({
       ...item,

@@ -16,8 +16,7 @@ export function interruptSignal(): AbortSignal {
 /** The message of an error, followed by those of its causes. */
 export function describeError(error: unknown): string {
   if (error instanceof AggregateError) return error.errors.map(describeError).join('; ');
-  // Node 20 has no SuppressedError class.
-  if (error instanceof Error && 'suppressed' in error && 'error' in error) {
+  if (error instanceof SuppressedError) {
     return `${describeError(error.suppressed)}; ${describeError(error.error)}`;
   }
   if (!(error instanceof Error)) return String(error);

@@ -48,7 +48,7 @@ export function editedJson(text: string, edit: (document: unknown) => unknown): 
   // That reader reads 1.0 as 1, and reports it. Other digits would change a filter that it has applied.
   for (const [token] of text.matchAll(TOKEN))
     if (isRespelled(token) && !/^-?[1-9]\d*$/.test(token)) return undefined;
-  // Node 20 has no `JSON.rawJSON`.
+  // Marked numbers pass through `edit` as strings.
   const mark = randomUUID();
   const marked = text.replace(TOKEN, (token) => (isRespelled(token) ? `"${mark}${token}"` : token));
   let document: unknown;

@@ -4,10 +4,7 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { proxyUrlProblem, usesProxy } from '../../core/outgoing-proxy.ts';
 import { UsageError } from '../../core/usage-error.ts';
-import { node24, supervise } from '../../system/tools.ts';
-
-const NODE_FLAG = '--use-env-proxy';
-const HAS_PROXY_SUPPORT = process.allowedNodeEnvironmentFlags.has(NODE_FLAG);
+import { supervise } from '../../system/tools.ts';
 
 /** These run servers or handlers, which stay direct. */
 const DIRECT_COMMANDS: readonly string[] = ['serve', 'dev', 'local'];
@@ -17,7 +14,7 @@ export function staysDirect(command: string): boolean {
 }
 
 export function needsProxyRestart(command: string, env: NodeJS.ProcessEnv): boolean {
-  const isSwitchedOn = HAS_PROXY_SUPPORT && env['NODE_USE_ENV_PROXY'] === '1';
+  const isSwitchedOn = env['NODE_USE_ENV_PROXY'] === '1';
   return usesProxy(env) && !staysDirect(command) && !isSwitchedOn;
 }
 
@@ -29,14 +26,9 @@ export async function restartWithProxy(
   // Node would crash at startup.
   const problem = proxyUrlProblem(env);
   if (problem !== undefined) throw new UsageError(problem);
-  const node = HAS_PROXY_SUPPORT ? process.execPath : await node24();
-  if (!HAS_PROXY_SUPPORT && node === process.execPath)
-    throw new Error(
-      `VARVE_USE_PROXY needs a Node with ${NODE_FLAG}; update Node, or set VARVE_NODE to the path of a current Node 24`,
-    );
   const entry = fileURLToPath(new URL('../varve.ts', import.meta.url));
-  // The variable reaches the command's own children. The flag stops an older Node, which would restart forever.
-  const child = spawn(node, [NODE_FLAG, entry, ...args], {
+  // Unlike Node's flag, the variable also reaches the command's own children.
+  const child = spawn(process.execPath, [entry, ...args], {
     env: { ...env, NODE_USE_ENV_PROXY: '1' },
     stdio: 'inherit',
   });

@@ -3,14 +3,13 @@ import type { Client } from '../../client/connect.ts';
 import type { AppliedPolicy } from '../../core/policies/applied-policy.ts';
 import type { Policy } from '../../core/policies/policy.ts';
 import type { Fields } from '../../core/values/field-table.ts';
-import { collect } from '../../reports/loading.ts';
 
 /** The values that policies will give a queue with these declared settings. Undefined if that is unknown. */
 export type PolicyLookup = (name: string, declared: Fields) => Promise<AppliedPolicy | undefined>;
 
 /** Leaves out operator policies, which have no key about retries. */
 async function storedPolicies(client: Client): Promise<Policy[]> {
-  const policies = await collect(client.policies());
+  const policies = await Array.fromAsync(client.policies());
   return policies.map((policy) => ({ ...policy, kind: 'policy' }));
 }
 

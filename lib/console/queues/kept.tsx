@@ -3,7 +3,6 @@ import type { VNode } from 'preact';
 import type { KeptCount, KeptMessages } from '../../client/connect.ts';
 import { causeText } from '../../reports/diagnosis.ts';
 import { keptFailureOf } from '../../reports/kept.ts';
-import { collect } from '../../reports/loading.ts';
 import { planKept } from '../../reports/plans.ts';
 import { count, keyText, plural } from '../../reports/units.ts';
 import { Action } from '../shared/action.tsx';
@@ -29,7 +28,7 @@ const ROWS_MAX = 10;
 
 /** Reads the messages again only when their number changes. */
 export function Kept({ kind, source, kept, counts }: Props): VNode {
-  const loaded = usePoll(() => collect(kept.list({ limit: ROWS_MAX })), [counts], 0);
+  const loaded = usePoll(() => Array.fromAsync(kept.list({ limit: ROWS_MAX })), [counts], 0);
   const rows = (messages: NonNullable<typeof loaded.data>) =>
     messages.map((message) => ({ ...keptFailureOf(message, kind), key: message.key }));
   return (

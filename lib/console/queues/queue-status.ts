@@ -2,7 +2,7 @@
 import type { QueueInfo } from '../../client/connect.ts';
 import { diagnoseDamage, diagnoseQueue, type Finding } from '../../reports/diagnosis.ts';
 import { diagnoseKept, isKeepingQueue, type KeptOwner, loadKeptOwner } from '../../reports/kept.ts';
-import { collect, optional } from '../../reports/loading.ts';
+import { optional } from '../../reports/loading.ts';
 import { effectiveValues } from '../../reports/setting-text.ts';
 import { diagnoseExcess, loadQueueExcess } from '../../reports/storage.ts';
 import { deadLetterQueues, LISTED_MAX } from '../../reports/topology.ts';
@@ -62,7 +62,7 @@ async function holdsDeadLetters({
   const targets = await cached('dead-letter queues', async () =>
     deadLetterQueues(
       client,
-      (await optional(collect(client.queues({ limit: LISTED_MAX })))) ?? [],
+      (await optional(Array.fromAsync(client.queues({ limit: LISTED_MAX })))) ?? [],
       [],
     ),
   );

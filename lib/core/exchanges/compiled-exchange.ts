@@ -2,7 +2,6 @@
  * Compiles an exchange and its bindings into a matcher that is valid until the bindings change. route.ts follows
  * bindings across exchanges.
  */
-import { groupBy } from '../group-by.ts';
 import type { Binding, Destination } from './binding.ts';
 import { parseWeight } from './binding.ts';
 import { ConsistentHash } from './consistent-hash.ts';
@@ -132,7 +131,7 @@ function matchOf(settings: ExchangeSettings, bindings: readonly RoutedBinding[])
 }
 
 function directMatch(bindings: readonly RoutedBinding[]): Match {
-  const byKey = groupBy(bindings, ({ routingKey }) => routingKey);
+  const byKey = Map.groupBy(bindings, ({ routingKey }) => routingKey);
   return ({ keys }, { found }) => {
     for (const key of keys) {
       for (const { destination } of byKey.get(key) ?? []) found(destination);

@@ -1,6 +1,5 @@
 /** Recognizes a super stream in a broker's export, where it is an exchange, streams and their bindings (SPEC POL14). */
 
-import { groupBy } from '../group-by.ts';
 import type { StreamName } from '../log/ids.ts';
 import { firstDifference } from '../log/settings.ts';
 import { quote } from '../quote.ts';
@@ -46,7 +45,7 @@ export function* findSuperStreams(
     names: new Set([...streams, ...queues].map(({ name }) => name)),
     taken: new Set(),
   };
-  const bySource = groupBy(bindings, ({ source }) => source);
+  const bySource = Map.groupBy(bindings, ({ source }) => source);
   const found: ExportedSuperStream[] = [];
   for (const exchange of exchanges.filter(({ path }) => marked.has(path))) {
     const ordered = inPartitionOrder(bySource.get(exchange.name) ?? []);

@@ -1,5 +1,4 @@
 /** The warnings about stream settings that come from a policy or a definitions document (SPEC T3, T21, POL16). */
-import { groupBy } from '../group-by.ts';
 import { isHiddenStream } from '../log/ids.ts';
 import {
   creationWarnings,
@@ -113,7 +112,7 @@ function isMeantForStreams({ apply_to: applyTo, definition }: Policy): boolean {
 function streamsByPolicy(
   streams: readonly PlannedStream[],
 ): ReadonlyMap<string | undefined, readonly PlannedStream[]> {
-  return groupBy(streams, ({ settings }) => Object.values(settings.policy ?? {})[0]?.source);
+  return Map.groupBy(streams, ({ settings }) => Object.values(settings.policy ?? {})[0]?.source);
 }
 
 /** Yields after each stream. */

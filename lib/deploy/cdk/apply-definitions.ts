@@ -9,7 +9,7 @@ import timers from 'node:timers/promises';
 import { type Client, ClientError, connect } from '../../client/connect.ts';
 import { signedFetch } from '../../client/lambda.ts';
 import { LAYOUT_KEY, requireUsableLayout } from '../../stores/aws/shared/table-layout.ts';
-import { asFields, type JsonWithRaw } from '../../wire/fields.ts';
+import { asFields } from '../../wire/fields.ts';
 import { changesOf, destinationOf, isBrokerExport } from './changed-definitions.ts';
 import {
   type Changes,
@@ -248,9 +248,9 @@ async function isTableReplaced(event: ResourceEvent, stack: StackState): Promise
 
 /** Keeps the digits of a large number, as in a group's filter. */
 function parse(document: string): Sections {
-  return JSON.parse(document, (_, value, context?: { source?: string }) =>
-    Number.isInteger(value) && !Number.isSafeInteger(value)
-      ? (JSON as JsonWithRaw).rawJSON(context?.source)
+  return JSON.parse(document, (_, value, context) =>
+    context.source && Number.isInteger(value) && !Number.isSafeInteger(value)
+      ? JSON.rawJSON(context.source)
       : value,
   );
 }

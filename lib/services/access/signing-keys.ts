@@ -29,10 +29,8 @@ export async function importKeys(
   algorithms: readonly string[],
 ): Promise<SigningKeys> {
   const [usable, faults] = [new Map<string, SigningKey>(), new Map<string, string>()];
-  // Not Map.groupBy, because `varve deploy` also runs this on Node 20.
-  for (const kid of new Set(keys.map((key) => key.kid))) {
+  for (const [kid, named] of Map.groupBy(keys, (key) => key.kid)) {
     if (typeof kid !== 'string') continue;
-    const named = keys.filter((key) => key.kid === kid);
     const material = JSON.stringify(named.map(({ n, e, x, y }) => [n, e, x, y]));
     for (const alg of algorithms) {
       const [slot, key] = [slotOf(alg, kid), await importKey(named, alg)];

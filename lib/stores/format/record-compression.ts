@@ -1,5 +1,4 @@
 /** Compresses records with zstd when worthwhile. */
-// Not named imports: `varve cost` loads this module on Node 20, which has no zstd.
 import zlib from 'node:zlib';
 import { CHUNK_SIZE_MAX, takeOutput } from '../../wire/zstd.ts';
 

@@ -1,5 +1,5 @@
 /** The lists of a shard with single messages and bulks, and what they read. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { range } from '../../support/read/read-steps.ts';
 import { openShard, TARGETS } from './shard-steps.ts';

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { queryObjects } from 'node:v8';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   BACKGROUND_OBJECTS,

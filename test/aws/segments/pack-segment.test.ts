@@ -1,6 +1,6 @@
 /** Packing is invisible to readers, and stops at a missing or corrupt chunk. */
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parseSegmentObjectName } from '../../../lib/stores/format/object-key.ts';
 import {

@@ -3,7 +3,7 @@
  * returns, a partition's fresh messages arrive in order, and all messages finish eventually. In mode
  * `single_active`, only one member has claims on a partition.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect } from 'vitest';
 import { createApi, type LocalApi } from '../../support/api.ts';
 import { storesOr } from '../../support/full-run.ts';

@@ -1,5 +1,5 @@
 import type { CloudEvent } from 'cloudevents';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect } from 'vitest';
 import { createApi } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';

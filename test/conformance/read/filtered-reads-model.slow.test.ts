@@ -1,5 +1,5 @@
 /** Model test: paging with a filter returns the same messages as naively filtering a full read. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { createApi } from '../../support/api.ts';

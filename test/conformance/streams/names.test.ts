@@ -1,5 +1,5 @@
 /** Valid and invalid names of streams and publishers, and their encoding in paths. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';

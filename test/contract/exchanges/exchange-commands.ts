@@ -1,5 +1,5 @@
 /** Random command sequences for exchanges, and the state that can be observed after each command. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Destination } from '../../../lib/core/exchanges/binding.ts';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
 import type { ExchangeEntry } from '../../../lib/ports/exchanges.ts';

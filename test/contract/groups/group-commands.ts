@@ -2,7 +2,7 @@
  * Random command sequences for groups: changes planned from current or stale snapshots, seeks, settings, removals and
  * retention. The changes need not be meaningful, because stores only check their conditions.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { GroupKey } from '../../../lib/ports/groups.ts';
 import { at, batchOfSize, idOf } from '../../support/batches.ts';
 import {

@@ -1,5 +1,5 @@
 /** Random group changes, conditional on the snapshot from which they were planned. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
 import type { ClaimChange, GroupChange, RowChange } from '../../../lib/core/groups/group-change.ts';
 import { rowKey } from '../../../lib/core/groups/group-change.ts';

@@ -1,5 +1,5 @@
 /** Random command sequences for super streams, and for streams whose names may collide with partitions. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
 import { partitionId } from '../../../lib/core/super-streams/super-stream.ts';
 import { batchOf, idOf, publisherName, streamName } from '../../support/batches.ts';

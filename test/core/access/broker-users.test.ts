@@ -1,5 +1,5 @@
 /** The translation of a broker's permissions into scopes. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { brokerUsers } from '../../../lib/core/access/broker-users.ts';
 import { permits, resolveScopes } from '../../../lib/core/access/permission.ts';
@@ -31,11 +31,11 @@ test.each([
   expect(patternsOfRegex(regex)).toEqual(patterns);
 });
 
-test('A14: a translation matches exactly the names that its expression matches', () => {
+test('A14: a translation matches exactly the names that its expression matches', async () => {
   const text = (parts, maxLength) =>
     fc.array(fc.constantFrom(...parts), { minLength: 1, maxLength }).map((all) => all.join(''));
   const regexes = text('a a b \\. \\* .* . ^ $ | ( ) (a|b) ? + *'.split(' '), 6);
-  fc.assert(
+  await fc.assert(
     fc.property(regexes, fc.array(text([...'ab.*'], 3), { minLength: 9 }), (regex, names) => {
       const patterns = patternsOfRegex(regex);
       if (patterns === undefined) return;

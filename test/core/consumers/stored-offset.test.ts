@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { applyOffsetChange, planRemoval } from '../../../lib/core/consumers/stored-offset.ts';
 import { isNeverStored, parseConsumerName } from '../../../lib/core/log/ids.ts';
@@ -36,9 +36,9 @@ describe('a change of a stored offset', () => {
     }
   });
 
-  test('C1: advancing converges on the highest offset, in any order and with duplicates', () => {
+  test('C1: advancing converges on the highest offset, in any order and with duplicates', async () => {
     const raises = fc.array(fc.nat(10), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(raises, (offsets) => {
         let now: ReturnType<typeof stored> | undefined;
         for (const next of offsets) {
@@ -66,13 +66,13 @@ describe('eviction beyond the consumer limit', () => {
     expect(planRemoval(all, limit)).toEqual(names);
   });
 
-  test('C6: breaks ties by the UTF-8 bytes of the names', () => {
+  test('C6: breaks ties by the UTF-8 bytes of the names', async () => {
     const names = ['\u{ffff}', '\u{10000}', 'ab', 'a', 'ä', '~'];
     const same = new Map(names.map((name) => [consumerName(name), stored(1)]));
     const byBytes = names.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
 
     expect(planRemoval(same, 1)).toEqual(byBytes.slice(0, -1));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.string({ unit: 'binary', minLength: 1 })), (some) => {
         const valid = some.filter((name) => parseConsumerName(name).kind === 'ok');
         const plan = planRemoval(new Map(valid.map((name) => [consumerName(name), stored(1)])), 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   delayedId,
@@ -11,9 +11,9 @@ const times = fc.integer({ min: 0, max: 2 ** 48 - 2 });
 const arrivals = fc.bigInt({ min: 0n, max: 2n ** 128n - 1n });
 const hex = (number: bigint) => number.toString(16).padStart(32, '0');
 
-test('L4: ids sort by due time, then by arrival', () => {
+test('L4: ids sort by due time, then by arrival', async () => {
   const ids = fc.tuple(times, arrivals);
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, ([dueA, cameA], [dueB, cameB]) => {
       const isBefore = dueA < dueB || (dueA === dueB && cameA < cameB);
       expect(delayedId(dueA, hex(cameA)) < delayedId(dueB, hex(cameB))).toBe(isBefore);
@@ -21,8 +21,8 @@ test('L4: ids sort by due time, then by arrival', () => {
   );
 });
 
-test('L4: an id sorts below delayedIdAfter(time) exactly when it is due', () => {
-  fc.assert(
+test('L4: an id sorts below delayedIdAfter(time) exactly when it is due', async () => {
+  await fc.assert(
     fc.property(times, times, arrivals, (dueMs, nowMs, came) => {
       const id = delayedId(dueMs, hex(came));
       expect(id < delayedIdAfter(nowMs)).toBe(dueMs <= nowMs);

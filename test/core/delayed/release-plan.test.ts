@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   COPIES_MAX,
@@ -61,12 +61,12 @@ describe('a release', () => {
     expect(planRelease([to(many, 5 * MIB), to([1])])).toMatchObject({ count: 1 });
   });
 
-  test('L4: never skips a message to fit a later one', () => {
+  test('L4: never skips a message to fit a later one', async () => {
     const message = fc.record({
       streams: fc.uniqueArray(fc.integer({ min: 1, max: 4 }), { maxLength: 3 }),
       bytes: fc.integer({ min: 1, max: 2 * MIB }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(message, { minLength: 1, maxLength: 30 }), (messages) => {
         const all = messages.map(({ streams, bytes }) =>
           streams.length === 0 ? dropped('unroutable') : to(streams, bytes),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   bindingError,
@@ -36,12 +36,12 @@ describe('properties key', () => {
     expect(propertiesKey(key, args(text), hash)).toBe(expected);
   });
 
-  test('X6: is distinct for distinct keys and arguments', () => {
+  test('X6: is distinct for distinct keys and arguments', async () => {
     const part = fc.tuple(
       fc.string({ unit: fc.constantFrom('a', '~', '%', '.', '7', 'E'), maxLength: 4 }),
       fc.constantFrom('{}', '{"a":1}', '{"a":2}'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(part, part, ([a, x], [b, y]) => {
         const keyOf = (key: string, text: string) =>
           propertiesKey(key, args(text), (all) => Buffer.from(all).toString('base64url'));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ConsistentHash } from '../../../lib/core/exchanges/consistent-hash.ts';
 
@@ -58,8 +58,8 @@ const destinations = fc.dictionary(
   { minKeys: 2, maxKeys: 12 },
 );
 
-test('X1: removing a destination moves only its keys, and restoring it moves them back', () => {
-  fc.assert(
+test('X1: removing a destination moves only its keys, and restoring it moves them back', async () => {
+  await fc.assert(
     fc.property(destinations, fc.nat(), (weights, which) => {
       const ids = Object.keys(weights);
       const gone = ids[which % ids.length];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { TopicTrie } from '../../../lib/core/exchanges/topic-trie.ts';
 
@@ -82,8 +82,8 @@ const key = fc
   .array(fc.constantFrom('a', 'b', 'c', ''), { maxLength: 7 })
   .map((all) => all.join('.'));
 
-test('X1: the trie finds the same patterns as the naive matcher, each once', () => {
-  fc.assert(
+test('X1: the trie finds the same patterns as the naive matcher, each once', async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(pattern, { maxLength: 30 }), key, (patterns, wanted) => {
       const expected = patterns.filter((one) => naive(words(one), words(wanted)));
       expect(found(patterns, wanted)).toEqual(expected.sort());

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import { isSubfilter } from '../../../lib/core/filter/filter-subset.ts';
@@ -52,13 +52,13 @@ const filters = fc
   .tuple(fc.subarray(CONDITIONS, { maxLength: 3 }), fc.constantFrom('all', 'any'), fc.boolean())
   .map((parts) => filterOf(...parts));
 
-test('F9: a filter that counts as narrower selects no further message', () => {
+test('F9: a filter that counts as narrower selects no further message', async () => {
   const property = fc.property(filters, filters, (inner, outer) => {
     expect(isSubfilter(inner, inner)).toBe(true);
     if (isSubfilter(inner, outer))
       expect(MESSAGES.filter(createMatcher(inner)).every(createMatcher(outer))).toBe(true);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 test('F9: a smaller area is narrower', () => {

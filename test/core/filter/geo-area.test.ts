@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { GeoPoint } from '../../../lib/core/filter/filter.ts';
 import {
@@ -51,8 +51,8 @@ describe('within a radius', () => {
     expect(withinRadius(center, km)(point)).toBe(isWithin);
   });
 
-  test('G2: agrees with the distance for arbitrary points', () => {
-    fc.assert(
+  test('G2: agrees with the distance for arbitrary points', async () => {
+    await fc.assert(
       fc.property(
         points,
         points,
@@ -124,10 +124,10 @@ describe('within a polygon', () => {
     expect(found).toEqual([isWithin, isWithin, isWithin, isWithin]);
   });
 
-  test('G4: each point is in only one of two polygons that share an edge', () => {
+  test('G4: each point is in only one of two polygons that share an edge', async () => {
     const integers = fc.integer({ min: 0, max: 4 });
     const corner = fc.tuple(integers, integers).map(([lat, lon]) => at(lat, lon));
-    fc.assert(
+    await fc.assert(
       fc.property(corner, corner, (a, b) => {
         fc.pre(a.lat > b.lat || a.lon > b.lon);
         const [south, east] = [
@@ -147,14 +147,14 @@ describe('within a polygon', () => {
     );
   });
 
-  test('G4: a rectangle agrees with the half-open box of the same corners', () => {
+  test('G4: a rectangle agrees with the half-open box of the same corners', async () => {
     const sides = fc.tuple(
       fc.integer({ min: -90, max: 89 }),
       fc.integer({ min: 1, max: 5 }),
       fc.integer({ min: -180, max: 170 }),
       fc.integer({ min: 1, max: 5 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(sides, points, ([south, height, west, width], point) => {
         const [north, east] = [Math.min(south + height, 90), west + width];
         const outline = [at(south, west), at(north, west), at(north, east), at(south, east)];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { FilterPart, MessageFilter } from '../../../lib/core/filter/filter.ts';
 import { createMatcher } from '../../../lib/core/filter/match-headers.ts';
@@ -152,7 +152,7 @@ function naively(headers: Record<string, string> | undefined, filter: MessageFil
   return filter.match === 'all' ? !holds.includes(false) : holds.includes(true);
 }
 
-test('F3 F4 F5 F7 F11: the matcher agrees with the naive implementation for any filter and headers', () => {
+test('F3 F4 F5 F7 F11: the matcher agrees with the naive implementation for any filter and headers', async () => {
   const text = fc.constantFrom('', 'a', 'b', 'ab', 'a,b', '"', '\\', 'é', '\u2028', '1', '1.0');
   const name = fc.constantFrom('x-stream-filter-value', 'x', 'a', '"', 'é\\');
   const part: fc.Arbitrary<FilterPart> = fc.oneof(
@@ -164,7 +164,7 @@ test('F3 F4 F5 F7 F11: the matcher agrees with the naive implementation for any 
     parts: fc.array(part, { maxLength: 7 }),
     matchUnfiltered: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.option(fc.dictionary(name, text), { nil: undefined }),
       filter,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { outerNumbers } from '../../../lib/core/filter/outer-numbers.ts';
 
@@ -15,10 +15,10 @@ test.each<[string, Record<string, string>]>([
   expect(Object.fromEntries(outerNumbers(text))).toEqual(numbers);
 });
 
-test('F3: finds exactly the numeric fields of any object', () => {
+test('F3: finds exactly the numeric fields of any object', async () => {
   const fields = fc.dictionary(fc.string(), fc.jsonValue());
   const spaces = fc.constantFrom(undefined, 1, '\t');
-  fc.assert(
+  await fc.assert(
     fc.property(fields, spaces, (object, space) => {
       // Serialize and parse once, so that -0 is 0 on both sides.
       const text = JSON.stringify(object, undefined, space);
@@ -31,8 +31,8 @@ test('F3: finds exactly the numeric fields of any object', () => {
   );
 });
 
-test('F3: terminates on truncated input', () => {
-  fc.assert(
+test('F3: terminates on truncated input', async () => {
+  await fc.assert(
     fc.property(fc.string(), (text) => {
       // Remove backslashes: the input has been validated as JSON, so its escapes are always valid.
       expect(outerNumbers(`{"a":1,${text.replaceAll('\\', '')}`).size).toBeGreaterThan(0);

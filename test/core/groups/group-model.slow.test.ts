@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, test } from 'vitest';
 import type { GroupSettings } from '../../../lib/core/groups/group.ts';
 import type { Settlement } from '../../../lib/core/groups/plan-settlement.ts';
@@ -167,8 +167,8 @@ function settings(
 }
 
 describe('a group keeps its invariants under random operations', () => {
-  test.each(KINDS)('%s', (_, options) => {
-    fc.assert(
+  test.each(KINDS)('%s', async (_, options) => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const run = new Run(options);
         for (const step of all) run.step(step);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   belowOffset,
@@ -40,8 +40,8 @@ function checkForm(runs: OffsetRuns): void {
 }
 
 describe('sets of offsets', () => {
-  test('behave like sets of numbers', () => {
-    fc.assert(
+  test('behave like sets of numbers', async () => {
+    await fc.assert(
       fc.property(offsets, offsets, fc.nat(60), (left, right, at) => {
         const [a, b] = [new Set(left), new Set(right)];
         const [runs, others] = [runsOf(left), runsOf(right)];

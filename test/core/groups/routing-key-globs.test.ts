@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { GLOBS_MAX, globMatcher, parseGlobs } from '../../../lib/core/groups/routing-key-globs.ts';
 
@@ -34,9 +34,9 @@ describe('routing key globs', () => {
     expect(globMatcher(globs)(key)).toBe(reaches);
   });
 
-  test('S14: match like the equivalent regular expression', () => {
+  test('S14: match like the equivalent regular expression', async () => {
     const texts = fc.string({ unit: fc.constantFrom('a', 'b', '.', '*'), maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(texts, texts, (glob, key) => {
         const escaped = glob.replaceAll('.', '\\.').replaceAll('*', '[^]*');
         expect(globMatcher([glob])(key)).toBe(new RegExp(`^${escaped}$`).test(key));

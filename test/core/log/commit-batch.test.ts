@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { RecordClaim } from '../../../lib/core/exchanges/routing-record.ts';
 import { type CreatingAppend, planCommit } from '../../../lib/core/log/commit-batch.ts';
@@ -125,8 +125,8 @@ const base = (state: StreamState | undefined) => {
 };
 
 describe('a batch of appends', () => {
-  test('P1 P11 D2: is equivalent to committing them one by one', () => {
-    fc.assert(
+  test('P1 P11 D2: is equivalent to committing them one by one', async () => {
+    await fc.assert(
       fc.property(anyState, fc.array(anyAppend, { maxLength: 12 }), (state, appends) => {
         expect(planCommit(base(state), appends)).toEqual(commitEach(state, appends));
       }),
@@ -134,8 +134,8 @@ describe('a batch of appends', () => {
     );
   });
 
-  test('P1 P11 D2: is equivalent however it is split in two', () => {
-    fc.assert(
+  test('P1 P11 D2: is equivalent however it is split in two', async () => {
+    await fc.assert(
       fc.property(
         anyState,
         fc.array(anyAppend, { maxLength: 12 }),
@@ -163,8 +163,8 @@ describe('a batch of appends', () => {
     );
   });
 
-  test('P1: leaves no gap and stores no offset twice', () => {
-    fc.assert(
+  test('P1: leaves no gap and stores no offset twice', async () => {
+    await fc.assert(
       fc.property(anyState, fc.array(anyAppend, { maxLength: 12 }), (state, appends) => {
         const { outcomes, state: after } = planCommit({ state, record: none }, appends);
         let next = state?.next ?? 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   deduplicateValues,
@@ -50,8 +50,8 @@ function memoryOf(recorded: readonly RecordedValue[]) {
 }
 
 describe('deduplication values', () => {
-  test('M3 M4: are cached like a list of the latest values', () => {
-    fc.assert(
+  test('M3 M4: are cached like a list of the latest values', async () => {
+    await fc.assert(
       fc.property(
         fc.array(arrival, { maxLength: 40 }),
         size,
@@ -75,8 +75,8 @@ describe('deduplication values', () => {
     );
   });
 
-  test('M3 P1: of one request are evaluated as if they arrived one by one', () => {
-    fc.assert(
+  test('M3 P1: of one request are evaluated as if they arrived one by one', async () => {
+    await fc.assert(
       fc.property(
         fc.array(arrival, { maxLength: 20 }),
         size,

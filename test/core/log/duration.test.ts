@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AssertionFailed } from '../../../lib/core/assert.ts';
 import { formatDuration, parseDuration } from '../../../lib/core/values/duration.ts';
@@ -83,15 +83,15 @@ describe('a duration', () => {
     expect(() => formatDuration(ms)).toThrow(AssertionFailed);
   });
 
-  test('round-trips through its text', () => {
-    fc.assert(
+  test('round-trips through its text', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), (ms) => {
         expect(parseDuration(formatDuration(ms))).toEqual(ok(ms));
       }),
     );
   });
 
-  test('is formatted canonically, in the largest unit that divides it', () => {
+  test('is formatted canonically, in the largest unit that divides it', async () => {
     const units = [
       ['Y', 31_536_000_000],
       ['M', 2_592_000_000],
@@ -101,7 +101,7 @@ describe('a duration', () => {
       ['s', 1_000],
     ] as const;
 
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...units), fc.integer({ min: 1, max: 9_999 }), (unit, count) => {
         const ms = count * unit[1];
         const largest = units.find(([, unitMs]) => ms % unitMs === 0) ?? unit;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AssertionFailed } from '../../../lib/core/assert.ts';
 import {
@@ -92,8 +92,8 @@ describe('names', () => {
     );
   });
 
-  test('P9: accepts exactly the names that the rule allows', () => {
-    fc.assert(
+  test('P9: accepts exactly the names that the rule allows', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 300 }), (text) => {
         const fits = bytesOf(text) >= 1 && bytesOf(text) <= 255;
         const clean = [...text].every((character) => {

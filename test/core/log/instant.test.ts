@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parseInstant } from '../../../lib/core/values/instant.ts';
 
@@ -77,10 +77,10 @@ describe('RFC 3339', () => {
 
   const years1600To3000 = fc.integer({ min: Date.UTC(1600, 0), max: Date.UTC(3000, 0) });
 
-  test('O8: agrees with Date in every time zone', () => {
+  test('O8: agrees with Date in every time zone', async () => {
     const offsetMinutes = fc.integer({ min: -1_439, max: 1_439 });
 
-    fc.assert(
+    await fc.assert(
       fc.property(years1600To3000, offsetMinutes, (ms, minutes) => {
         const local = new Date(ms + minutes * 60_000).toISOString().slice(0, -1);
 
@@ -90,14 +90,14 @@ describe('RFC 3339', () => {
     );
   });
 
-  test('O12: accepts exactly the days that exist', () => {
+  test('O12: accepts exactly the days that exist', async () => {
     const yearMonthDay = fc.tuple(
       fc.integer({ min: 1600, max: 3000 }),
       fc.integer({ min: 1, max: 12 }),
       fc.integer({ min: 1, max: 31 }),
     );
 
-    fc.assert(
+    await fc.assert(
       fc.property(yearMonthDay, ([year, month, day]) => {
         const utc = new Date(Date.UTC(year, month - 1, day));
         const text = `${year}-${two(month)}-${two(day)}T00:00:00Z`;

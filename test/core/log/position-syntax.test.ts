@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Position } from '../../../lib/core/log/position.ts';
 import { describePosition, parsePosition } from '../../../lib/core/log/position-syntax.ts';
@@ -89,23 +89,23 @@ describe('parsePosition', () => {
     expect(parsePosition('-9223372036854775809')).toEqual(reject(/is below -2\^63/));
   });
 
-  test('O4: accepts any offset', () => {
-    fc.assert(
+  test('O4: accepts any offset', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), (n) => {
         expect(parsePosition(`${n}`)).toEqual(ok({ kind: 'offset', offset: n }));
       }),
     );
   });
 
-  test('O7: accepts any negative offset', () => {
-    fc.assert(
+  test('O7: accepts any negative offset', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 1n, max: 2n ** 63n }), (count) => {
         expect(parsePosition(`-${count}`)).toEqual(ok({ kind: 'from-end', count }));
       }),
     );
   });
 
-  test('O12: never ignores a stray leading or trailing character', () => {
+  test('O12: never ignores a stray leading or trailing character', async () => {
     const valid = fc.constantFrom(
       'first',
       'last',
@@ -117,7 +117,7 @@ describe('parsePosition', () => {
     );
     const stray = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 1 });
 
-    fc.assert(
+    await fc.assert(
       fc.property(valid, stray, (text, character) => {
         fc.pre(!/[0-9-]/.test(character));
 

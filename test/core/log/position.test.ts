@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AssertionFailed } from '../../../lib/core/assert.ts';
 import { offset } from '../../../lib/core/log/ids.ts';
@@ -137,7 +137,7 @@ describe('for any position and retained range', () => {
       .integer({ min: -2, max: 2 })
       .map((distance) => Math.min(LARGEST, Math.max(0, bound + distance)));
 
-  test('O5: the start is in [first, next], and a gap covers exactly the dropped messages', () => {
+  test('O5: the start is in [first, next], and a gap covers exactly the dropped messages', async () => {
     const rangeAndOffset = ranges.chain((retained) =>
       fc.tuple(
         fc.constant(retained),
@@ -145,7 +145,7 @@ describe('for any position and retained range', () => {
       ),
     );
 
-    fc.assert(
+    await fc.assert(
       fc.property(rangeAndOffset, ([retained, n]) => {
         const start = resolvePosition(number(n), retained);
 
@@ -157,8 +157,8 @@ describe('for any position and retained range', () => {
     );
   });
 
-  test('O7: a negative offset stays in range and is never rounded', () => {
-    fc.assert(
+  test('O7: a negative offset stays in range and is never rounded', async () => {
+    await fc.assert(
       fc.property(ranges, fc.bigInt({ min: 1n, max: 2n ** 63n }), (retained, count) => {
         const wanted = BigInt(retained.next) - count;
         const start = wanted > retained.first ? Number(wanted) : retained.first;
@@ -168,8 +168,8 @@ describe('for any position and retained range', () => {
     );
   });
 
-  test('O2: last is in [first, next], without a gap', () => {
-    fc.assert(
+  test('O2: last is in [first, next], without a gap', async () => {
+    await fc.assert(
       fc.property(ranges, (retained) => {
         const start = resolvePosition(LAST, retained);
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AssertionFailed } from '../../../lib/core/assert.ts';
 import {
@@ -95,11 +95,11 @@ describe('the record after messages were stored', () => {
     expect(() => applyStored(undefined, claim([]), stored)).toThrow(AssertionFailed);
   });
 
-  test('D2: each id is stored once, however a publisher retries', () => {
+  test('D2: each id is stored once, however a publisher retries', async () => {
     const requests = fc.array(fc.tuple(fc.nat(20), fc.integer({ min: 1, max: 4 })), {
       maxLength: 30,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(requests, (sent) => {
         let previous: PublisherRecord | undefined;
         const log: number[] = [];

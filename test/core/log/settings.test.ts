@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import {
@@ -160,8 +160,8 @@ describe('effective settings', () => {
     expect(formatSetting('segment_max_bytes', 67_108_864)).toBe(67_108_864);
   });
 
-  test('round-trip through their formatted values', () => {
-    fc.assert(
+  test('round-trip through their formatted values', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...SETTING_NAMES),
         fc.integer({ min: 1, max: 2 ** 53 - 1 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { withRestore } from '../../../lib/core/log/restores.ts';
 import {
@@ -36,10 +36,10 @@ function histories(steps) {
   return all;
 }
 
-test('O23: below the point, any two histories of a stream have the same messages', () => {
+test('O23: below the point, any two histories of a stream have the same messages', async () => {
   const parent = fc.oneof({ weight: 4, arbitrary: fc.constant(0) }, fc.nat(20));
   const step = fc.record({ parent, kept: fc.nat(20), added: fc.nat(5) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 24, size: 'max' }), (steps) => {
       const all = histories(steps);
       const stream = all.at(-1);

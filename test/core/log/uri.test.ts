@@ -1,5 +1,5 @@
 import { CloudEvent } from 'cloudevents';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isUri, isUriReference } from '../../../lib/core/values/uri.ts';
 
@@ -61,7 +61,7 @@ const piece = fc.constantFrom(
 );
 const pieces = fc.array(piece, { minLength: 1, maxLength: 6 }).map((parts) => parts.join(''));
 
-test('CE2: the CloudEvents SDK accepts every URI that is accepted here', () => {
+test('CE2: the CloudEvents SDK accepts every URI that is accepted here', async () => {
   const isTaken = (attributes: object) => {
     try {
       return new CloudEvent({ type: 't', source: 's', ...attributes }).validate();
@@ -69,7 +69,7 @@ test('CE2: the CloudEvents SDK accepts every URI that is accepted here', () => {
       return false;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(pieces, (text) => {
       fc.pre(isUriReference(text));
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { expect, test } from 'vitest';
 import { compilePattern, patternError } from '../../../lib/core/policies/pattern.ts';
@@ -6,7 +6,7 @@ import { compilePattern, patternError } from '../../../lib/core/policies/pattern
 const joined = (parts, maxLength) =>
   fc.array(fc.constantFrom(...parts), { maxLength }).map((some) => some.join(''));
 
-test('POL1: an anchored pattern matches the same names as in RE2', () => {
+test('POL1: an anchored pattern matches the same names as in RE2', async () => {
   const parts = ['a', 'a', 'b', 'ab', '-', '*', '?', '{0}', '|', '.', '$', '(?i)', '\\Q\\E'];
   const patterns = joined(parts, 5)
     .map((rest) => `^${rest}`)
@@ -18,5 +18,5 @@ test('POL1: an anchored pattern matches the same names as in RE2', () => {
       some.filter((name) => reference.matcher(name).find()),
     );
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });

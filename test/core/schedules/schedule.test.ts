@@ -1,5 +1,5 @@
 /** The times of schedules, around daylight saving changes and after downtime. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { comingTimes, declared, dueOccurrence } from '../../../lib/core/schedules/schedule.ts';
 import { runs } from '../../support/property-runs.ts';
@@ -44,7 +44,7 @@ test.for(ZONES)('SC4: in %s, a year has 365 daily runs and a run for each minute
   expect(count('* * * * *')).toBe(525_600);
 });
 
-test('SC3: counting the missed occurrences equals stepping through them', () => {
+test('SC3: counting the missed occurrences equals stepping through them', async () => {
   const timings = fc.oneof(
     fc.record({ every: fc.integer({ min: 1_000, max: DAY }) }),
     fc.record({
@@ -53,7 +53,7 @@ test('SC3: counting the missed occurrences equals stepping through them', () => 
     }),
   );
   const starts = fc.constantFrom('2027-03-27', '2027-10-30', '2027-04-03');
-  fc.assert(
+  await fc.assert(
     fc.property(timings, starts, fc.nat(100), (timing, start, missed) => {
       const schedule = from(start, timing);
       const [dueMs, nextMs] = comingTimes(schedule, missed + 2).slice(-2);

@@ -1,6 +1,6 @@
 /** The spellings of a timing, its errors, and the warnings about other schedulers' readings. */
 import { Cron } from 'croner';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseSchedule } from '../../../lib/core/schedules/parse-schedule.ts';
 import { tryParse } from '../../../lib/core/values/field-table.ts';
@@ -34,14 +34,14 @@ test.for([
   expect(parse({ cron }).timing.cron).toBe(stored);
 });
 
-test('SC1: the released build runs a wrapped range at the values that counting onwards gives', () => {
+test('SC1: the released build runs a wrapped range at the values that counting onwards gives', async () => {
   const fields = fc.constantFrom(
     { size: 60, min: 0, text: (range) => `${range} 0 1 1 *`, of: (date) => date.getUTCMinutes() },
     { size: 24, min: 0, text: (range) => `0 ${range} 1 1 *`, of: (date) => date.getUTCHours() },
     { size: 12, min: 1, text: (range) => `0 0 1 ${range} *`, of: (date) => date.getUTCMonth() + 1 },
     { size: 7, min: 0, text: (range) => `0 0 * * ${range}`, of: (date) => date.getUTCDay() },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fields,
       fc.tuple(fc.nat(), fc.nat(), fc.integer({ min: 1, max: 7 })),
@@ -148,7 +148,7 @@ test('SC4: ordinary timings get no warning', () => {
   for (const every of ['1m', 'PT5M', '30D', '1w', '1500ms', 1_500, 60_000]) expectPlain({ every });
 });
 
-test('SC4: an expression of the released build is stored unchanged, and each suggestion is plain', () => {
+test('SC4: an expression of the released build is stored unchanged, and each suggestion is plain', async () => {
   const list = (...elements) =>
     fc.array(fc.constantFrom(...elements), { minLength: 1, maxLength: 2 }).map(String);
   const expressions = fc
@@ -175,7 +175,7 @@ test('SC4: an expression of the released build is stored unchanged, and each sug
       return false;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(expressions, (cron) => {
       const { timing, warning } = parse({ cron });
       if (isReleased(cron)) expect(timing.cron).toBe(cron);

@@ -15,6 +15,7 @@ import {
 import { osls, ownerOf, REGION, STACK } from '../../../scripts/local/deploy.ts';
 import { type Emulator, startEmulator } from '../../../scripts/local/emulator.ts';
 import { IS_FULL } from '../../support/full-run.ts';
+import { lambdaNode } from '../../support/lambda/lambda-node.ts';
 import { describeStage, type Stage, stageVariable } from './stage.ts';
 import { type StandIn, startStandIn } from './stand-in.ts';
 
@@ -111,12 +112,13 @@ async function deployAndTest(emulator: Emulator, second: Emulator | undefined): 
 
 async function main(): Promise<number> {
   say('starts the emulator');
-  const emulator = await startEmulator({ auth: true });
+  const options = { auth: true, node: await lambdaNode() };
+  const emulator = await startEmulator(options);
   let second: Emulator | undefined;
   try {
     // All conformance tests together delete thousands of streams. On a shared stage, the tests of `maintain` would
     // first have to sweep those, at a few per second.
-    if (IS_FULL) second = await startEmulator({ auth: true });
+    if (IS_FULL) second = await startEmulator(options);
     return await deployAndTest(emulator, second);
   } finally {
     await Promise.all([emulator.stop(), second?.stop()]);

@@ -1,6 +1,6 @@
 /**
  * Resolves `*.localhost` to 127.0.0.1 in the process that imports it, which not every system does. LocalStack's own
- * domain for Function URLs would need a public DNS server. It is JavaScript because npm may load it on Node 20.
+ * domain for Function URLs would need a public DNS server.
  */
 import dns from 'node:dns';
 

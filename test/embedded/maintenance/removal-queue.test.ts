@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { openDatabase, pragma } from '../../../lib/stores/embedded/sqlite/database.ts';
 import { integerOf } from '../../../lib/stores/embedded/sqlite/row-values.ts';
@@ -171,8 +171,8 @@ function perform({ writer }: ReturnType<typeof openStore>, nextStep: Step): void
   }
 }
 
-test('T11: a reader sees every retained message at each step of a sweep', () => {
-  fc.assert(
+test('T11: a reader sees every retained message at each step of a sweep', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), (steps) => {
       const store = openStore();
       const settings = { segment_max_bytes: 8 };

@@ -1,5 +1,5 @@
 /** A read by key decodes an unpacked message of another key only once. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import type { Batch, StoredChunk } from '../../../lib/ports/log-store.ts';
@@ -50,7 +50,7 @@ function scan({ reader }: PackedStore, key: string, options: ScanOptions = {}): 
   const { bytesMax = Number.MAX_SAFE_INTEGER } = options;
   const end = reader.tail(S)?.next ?? at(0);
   const decoded: number[] = [];
-  for (let from = at(options.from ?? 0); from < end; ) {
+  for (let from = at(options.from ?? 0); from < end;) {
     const scanned = reader.scan({ streamId: S_ID, from, end, bytesMax }, byKey(key));
     if (scanned.end <= from) throw new Error(`nothing was scanned from ${from}`);
     for (const { base, count } of scanned.chunks)
@@ -125,8 +125,8 @@ const STEP = fc.oneof(
   fc.constant('pack' as const),
 );
 
-test('F10 FL4: a read gets every message of its key once, whatever was read or packed before', () => {
-  fc.assert(
+test('F10 FL4: a read gets every message of its key once, whatever was read or packed before', async () => {
+  await fc.assert(
     fc.property(fc.array(STEP, { minLength: 15, maxLength: 30 }), (steps) => {
       using folder = temporaryFolder();
       const store = openPackedStore(folder.path);

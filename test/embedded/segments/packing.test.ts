@@ -1,6 +1,6 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
 import { BEGINNING } from '../../../lib/stores/embedded/segments/due-segments.ts';
@@ -312,9 +312,9 @@ const asSealed = (seen: ReturnType<typeof observe>) => {
   return { ...seen, usage: { ...seen.usage, oldest: { ...oldest, state: 'sealed', objects: [] } } };
 };
 
-test('T2 T11: packing and removal never change the results of reads', () => {
+test('T2 T11: packing and removal never change the results of reads', async () => {
   let pagesOfPacked = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 60 }), (steps) => {
       const [packed, plain] = [openStore(), openStore()];
       packed.create({ segment_max_bytes: 12 });

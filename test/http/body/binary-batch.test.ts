@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parseBinaryBatch } from '../../../lib/protocols/http/body/binary-batch.ts';
 import { BatchBuilder } from '../../../lib/services/publish/batch-builder.ts';
@@ -48,8 +48,8 @@ function built(records: readonly WireRecord[]) {
 }
 
 describe('P10: plain messages of a binary batch', () => {
-  test('are encoded exactly as the batch builder would encode them', () => {
-    fc.assert(
+  test('are encoded exactly as the batch builder would encode them', async () => {
+    await fc.assert(
       fc.property(fc.array(plainRecord, { minLength: 1, maxLength: 20 }), (records) => {
         expect(parseBinaryBatch(frame(records)).built).toEqual(built(records));
       }),

@@ -1,5 +1,5 @@
 /** Buffered function responses use text or base64, whichever is shorter in JSON. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   BUFFERED_BODY_BYTES_MAX,
@@ -29,8 +29,8 @@ test('the status and headers are preserved', () => {
   expect(responseOf('{}', init)).toMatchObject({ statusCode: 404, headers: init.headers });
 });
 
-test('LR4: a body round-trips, and is never longer in JSON than its base64', () => {
-  fc.assert(
+test('LR4: a body round-trips, and is never longer in JSON than its base64', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
       const { body, isBase64Encoded } = responseOf(new Uint8Array(bytes));
 

@@ -1,5 +1,5 @@
 /** Converting a Lambda event back into the original request. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type HttpEvent, requestOf } from '../../../lib/protocols/http/lambda/http-event.ts';
 import { decodedPath } from '../../support/lambda/lambda-event.ts';
@@ -33,9 +33,9 @@ describe('a path', () => {
     expect(requestFrom({ rawPath }).target).toBe(target);
   });
 
-  test('P9: that the ingress decoded still yields the name, except for / and ?', () => {
+  test('P9: that the ingress decoded still yields the name, except for / and ?', async () => {
     const name = fc.string({ unit: 'binary', minLength: 1 }).filter((text) => !/[/?]/.test(text));
-    fc.assert(
+    await fc.assert(
       fc.property(name, (text) => {
         const rawPath = decodedPath(`/v1/streams/${encodeURIComponent(text)}`);
         const { target } = requestFrom({ rawPath });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   encodeDone,
@@ -22,8 +22,8 @@ function text(event): string {
   return Buffer.concat(toPieces(event)).toString('utf8');
 }
 
-test('LR3: the id of any event parses back to its progress', () => {
-  fc.assert(
+test('LR3: the id of any event parses back to its progress', async () => {
+  await fc.assert(
     fc.property(progress, (drawn) => {
       const reached = { ...drawn, source: { streamId: ID } };
       const events = [

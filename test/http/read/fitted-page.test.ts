@@ -1,5 +1,5 @@
 /** Truncating pages to the size limit of a buffered response. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { fitPage } from '../../../lib/protocols/http/read/fitted-page.ts';
 import type { PageResponseOptions } from '../../../lib/protocols/http/read/page-response.ts';
@@ -65,8 +65,8 @@ test('LR4: a page is truncated at the limit, and next continues from there', () 
   });
 });
 
-test('LR4: a truncated page fits and skips nothing, in any format', () => {
-  fc.assert(
+test('LR4: a truncated page fits and skips nothing, in any format', async () => {
+  await fc.assert(
     fc.property(
       bodies,
       formats,

@@ -1,5 +1,5 @@
 /** The reference page is rendered from the OpenAPI document, whose text cannot inject markup. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ROUTES } from '../../../lib/protocols/http/app.ts';
 import { buildDocument } from '../../../lib/protocols/http/openapi/build-document.ts';
@@ -11,8 +11,8 @@ const ORIGIN = 'http://varve.example:80';
 const EVIL = `"><script>alert('&')</script>`;
 const ESCAPED = '&quot;&gt;&lt;script&gt;alert(&#39;&amp;&#39;)&lt;/script&gt;';
 
-test('a value in a template is always escaped', () => {
-  fc.assert(
+test('a value in a template is always escaped', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(...'<>&"\'a') }), (text) => {
       const escaped = html`${text}`.text;
 

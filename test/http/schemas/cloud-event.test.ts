@@ -1,5 +1,5 @@
 /** The CloudEvent schema accepts exactly the events that a publish accepts. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parsePublish } from '../../../lib/protocols/http/body/parse-publish.ts';
 import { cloudEvent } from '../../../lib/protocols/http/schemas/cloud-event.ts';
@@ -54,9 +54,9 @@ function isPublished(value: unknown): boolean {
   }
 }
 
-test('the event schema agrees with the publish parser on arbitrary input', () => {
+test('the event schema agrees with the publish parser on arbitrary input', async () => {
   const seen = { taken: 0, refused: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof({ weight: 9, arbitrary: event }, { weight: 1, arbitrary: anything }),
       (written) => {

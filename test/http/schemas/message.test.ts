@@ -1,5 +1,5 @@
 /** The message schema only documents, so it must accept exactly the messages that a publish accepts. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parsePublish } from '../../../lib/protocols/http/body/parse-publish.ts';
 import { publishMessage } from '../../../lib/protocols/http/schemas/message.ts';
@@ -69,9 +69,9 @@ function isPublished(value: unknown): boolean {
   }
 }
 
-test('P10: the message schema agrees with the publish parser on arbitrary input', () => {
+test('P10: the message schema agrees with the publish parser on arbitrary input', async () => {
   const seen = { taken: 0, refused: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof({ weight: 9, arbitrary: message }, { weight: 1, arbitrary: anything }),
       (written) => {

@@ -1,5 +1,5 @@
 /** The documented patterns for positions, times, durations, names and settings match the parsers. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parseFilter, parseMatch } from '../../../lib/core/filter/parse-filter.ts';
 import { parseConsumerName, parseStreamName } from '../../../lib/core/log/ids.ts';
@@ -29,19 +29,19 @@ const patterns = (forms: readonly object[]) =>
   forms.flatMap((form) => ('pattern' in form ? [String(form.pattern)] : []));
 
 describe('a position parses', () => {
-  test.each(patterns(POSITION_FORMS.anyOf))('O12: when it matches %s', (pattern) => {
-    fc.assert(
+  test.each(patterns(POSITION_FORMS.anyOf))('O12: when it matches %s', async (pattern) => {
+    await fc.assert(
       fc.property(matching(pattern), (text) => {
         expect(parsePosition(text)).toMatchObject({ kind: 'ok' });
       }),
     );
   });
 
-  test('O7: when it is a keyword or an integer', () => {
+  test('O7: when it is a keyword or an integer', async () => {
     const words = POSITION_FORMS.anyOf.flatMap((form) => ('enum' in form ? form.enum : []));
 
     expect(words).toEqual(['first', 'last', 'next']);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.constantFrom(...words), fc.maxSafeInteger()), (value) => {
         expect(parsePosition(String(value))).toMatchObject({ kind: 'ok' });
       }),
@@ -66,16 +66,19 @@ describe('a position parses', () => {
   });
 });
 
-test.each(patterns(INSTANT_FORMS.anyOf))('O8: a time parses when it matches %s', (pattern) => {
-  fc.assert(
-    fc.property(matching(pattern), (text) => {
-      expect(parseInstant(text)).toMatchObject({ kind: 'ok' });
-    }),
-  );
-});
+test.each(patterns(INSTANT_FORMS.anyOf))(
+  'O8: a time parses when it matches %s',
+  async (pattern) => {
+    await fc.assert(
+      fc.property(matching(pattern), (text) => {
+        expect(parseInstant(text)).toMatchObject({ kind: 'ok' });
+      }),
+    );
+  },
+);
 
-test('T6: a duration parses to a positive value when it matches its pattern', () => {
-  fc.assert(
+test('T6: a duration parses to a positive value when it matches its pattern', async () => {
+  await fc.assert(
     fc.property(matching(DURATION_FORM.pattern), (text) => {
       expect(parseDuration(text)).toEqual({ kind: 'ok', ms: expect.toSatisfy((ms) => ms > 0) });
     }),
@@ -87,7 +90,7 @@ test.each([
   ['C7: a consumer name', CONSUMER_NAME_FORM, parseConsumerName],
 ])(
   '%s of up to 255 bytes is accepted exactly when it matches its pattern',
-  (_, { pattern }, parse) => {
+  async (_, { pattern }, parse) => {
     const form = new RegExp(pattern, 'u');
     const name = fc.oneof(
       fc.string({ unit: 'binary', minLength: 1, maxLength: 60 }),
@@ -107,7 +110,7 @@ test.each([
         '\u009f',
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         name.filter((text) => text.isWellFormed()),
         (text) => {
@@ -119,7 +122,7 @@ test.each([
   },
 );
 
-test('T17: the settings schema agrees with the settings parser on arbitrary input', () => {
+test('T17: the settings schema agrees with the settings parser on arbitrary input', async () => {
   const value = fc.oneof(
     fc.integer({ min: -2, max: 2 }),
     fc.maxSafeInteger(),
@@ -130,7 +133,7 @@ test('T17: the settings schema agrees with the settings parser on arbitrary inpu
   const name = fc.constantFrom(
     ...['segment_max_bytes', 'segment_max_age', 'max_age', 'consumer_limit', 'durable', 'x'],
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(name, value, { maxKeys: 2 }), (fields) => {
       expect(streamSettings().safeParse(fields).success).toBe(parseSettings(fields).kind === 'ok');
     }),
@@ -149,17 +152,20 @@ describe('a filter parses', () => {
   const parse = (text: string, kind: 'query' | 'json') =>
     parseFilter({ kind, text, match: 'all', matchUnfiltered: false });
 
-  test.each(patterns(FILTER_TEXT_FORMS.anyOf))('F1: in a query, when it matches %s', (pattern) => {
-    fc.assert(
-      fc.property(matching(pattern), (text) => {
-        fc.pre(text.split(',').length <= 100);
-        expect(parse(text, 'query')).toMatchObject({ kind: 'ok' });
-      }),
-    );
-  });
+  test.each(patterns(FILTER_TEXT_FORMS.anyOf))(
+    'F1: in a query, when it matches %s',
+    async (pattern) => {
+      await fc.assert(
+        fc.property(matching(pattern), (text) => {
+          fc.pre(text.split(',').length <= 100);
+          expect(parse(text, 'query')).toMatchObject({ kind: 'ok' });
+        }),
+      );
+    },
+  );
 
-  test.each(patterns(FILTER_FORMS.anyOf))('F1: in a body, when it matches %s', (pattern) => {
-    fc.assert(
+  test.each(patterns(FILTER_FORMS.anyOf))('F1: in a body, when it matches %s', async (pattern) => {
+    await fc.assert(
       fc.property(matching(pattern), (text) => {
         fc.pre(text.split(',').length <= 100);
         expect(parse(JSON.stringify(text), 'json')).toMatchObject({ kind: 'ok' });
@@ -178,8 +184,8 @@ describe('a filter parses', () => {
     }
   });
 
-  test('F4: with any match value that fits its pattern', () => {
-    fc.assert(
+  test('F4: with any match value that fits its pattern', async () => {
+    await fc.assert(
       fc.property(matching(MATCH_FORM.pattern), (text) => {
         expect(parseMatch(text)).toBeDefined();
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
 import {
@@ -97,8 +97,8 @@ const cases = fc
     return { chunks, bounds };
   });
 
-test('LR4 O4: a page equals the result of taking messages one by one', () => {
-  fc.assert(
+test('LR4 O4: a page equals the result of taking messages one by one', async () => {
+  await fc.assert(
     fc.property(cases, ({ chunks, bounds }) => {
       const slices = takeSlices(chunks, bounds);
 
@@ -114,8 +114,8 @@ test('LR4 O4: a page equals the result of taking messages one by one', () => {
   );
 });
 
-test('LR4: consecutive pages return every message once', () => {
-  fc.assert(
+test('LR4: consecutive pages return every message once', async () => {
+  await fc.assert(
     fc.property(
       cases,
       fc.integer({ min: 1, max: 7 }),
@@ -124,7 +124,7 @@ test('LR4: consecutive pages return every message once', () => {
         const all = messagesIn(chunks);
         const end = at((all.at(-1)?.offset ?? 0) + 1);
         const delivered: Message[] = [];
-        for (let from = chunks[0]?.base ?? at(0); from < end; ) {
+        for (let from = chunks[0]?.base ?? at(0); from < end;) {
           const left = chunks.filter(({ base, count }) => base + count > from);
           const page = takeSlices(left, { ...WIDE, from, end, limit, bytesMax });
           delivered.push(...messagesIn(page.chunks));

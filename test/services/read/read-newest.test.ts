@@ -1,5 +1,5 @@
 /** Backward paging on both stores, against a list of what was published. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createApi } from '../../support/api.ts';
 import { all, clientOf, offsets } from '../../support/client/client-api.ts';

@@ -1,5 +1,5 @@
 /** Properties of update expressions. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Attribute, Item } from '../../../lib/stores/aws/shared/table.ts';
 import { KEY, KEY_ATTRIBUTES, L, N } from './expression-case.ts';
@@ -13,8 +13,8 @@ const members = fc.uniqueArray(fc.uint8Array({ minLength: 1, maxLength: 2 }), {
   selector: hex,
 });
 
-test('removed indexes refer to the list before the update, in any order', () => {
-  fc.assert(
+test('removed indexes refer to the list before the update, in any order', async () => {
+  await fc.assert(
     fc.property(numbers, positions, (list, removed) => {
       const update = `REMOVE ${removed.map((index) => `r[${index}]`).join(', ')}`;
 
@@ -24,8 +24,8 @@ test('removed indexes refer to the list before the update, in any order', () => 
   );
 });
 
-test('a set index replaces its element, or appends in index order', () => {
-  fc.assert(
+test('a set index replaces its element, or appends in index order', async () => {
+  await fc.assert(
     fc.property(numbers, positions, positions, (list, written, others) => {
       const removed = others.filter((index) => !written.includes(index));
       const sets = written.map((index) => `r[${index}] = :n`).join(', ');
@@ -43,8 +43,8 @@ test('a set index replaces its element, or appends in index order', () => {
   );
 });
 
-test('ADD and DELETE follow set semantics, and an empty set removes the attribute', () => {
-  fc.assert(
+test('ADD and DELETE follow set semantics, and an empty set removes the attribute', async () => {
+  await fc.assert(
     fc.property(members, members, members, (start, added, deleted) => {
       const item = after({ c: { BS: start } }, 'ADD c :s', { ':s': { BS: added } });
       const left = after(item, 'DELETE c :s', { ':s': { BS: deleted } });
@@ -57,11 +57,11 @@ test('ADD and DELETE follow set semantics, and an empty set removes the attribut
   );
 });
 
-test('right-hand sides read the old item, in any order of assignments', () => {
+test('right-hand sides read the old item, in any order of assignments', async () => {
   const assignments = ['a = b', 'b = a + :n', 'r[0] = r[1]', 'r[1] = r[0]', 'z = r'];
   const item = { a: N(1), b: N(2), r: listOf([7, 8]) };
   const order = fc.shuffledSubarray(assignments, { minLength: assignments.length });
-  fc.assert(
+  await fc.assert(
     fc.property(order, (shuffled) => {
       expect(after(item, `SET ${shuffled.join(', ')}`, { ':n': N(10) })).toEqual({
         ...KEY_ATTRIBUTES,
@@ -74,9 +74,9 @@ test('right-hand sides read the old item, in any order of assignments', () => {
   );
 });
 
-test('sums and differences of safe integers are exact', () => {
+test('sums and differences of safe integers are exact', async () => {
   const safe = fc.maxSafeInteger();
-  fc.assert(
+  await fc.assert(
     fc.property(safe, safe, (a, b) => {
       const item = after({ a: N(a) }, 'SET p = a + :b, q = a - :b', { ':b': N(b) });
 

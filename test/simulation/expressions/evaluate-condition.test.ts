@@ -1,5 +1,5 @@
 /** Properties and limits of condition expressions. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Attribute } from '../../../lib/stores/aws/shared/table.ts';
 import { compareText } from './attribute-order.ts';
@@ -13,8 +13,8 @@ const scalar: fc.Arbitrary<Attribute> = fc.oneof(
   fc.uint8Array({ maxLength: 3 }).map((B) => ({ B })),
 );
 
-test('exactly one of less, equal and greater holds within a type, and none across types', () => {
-  fc.assert(
+test('exactly one of less, equal and greater holds within a type, and none across types', async () => {
+  await fc.assert(
     fc.property(scalar, scalar, (a, b) => {
       const found = Object.keys(OPPOSITES).filter((comparator) =>
         holds(`a ${comparator} :b`, a, b),
@@ -29,8 +29,8 @@ test('exactly one of less, equal and greater holds within a type, and none acros
   );
 });
 
-test('NOT inverts every result', () => {
-  fc.assert(
+test('NOT inverts every result', async () => {
+  await fc.assert(
     fc.property(scalar, scalar, fc.constantFrom('=', '<>', '<', '<=', '>', '>='), (a, b, sign) => {
       expect(holds(`NOT a ${sign} :b`, a, b)).toBe(!holds(`a ${sign} :b`, a, b));
     }),

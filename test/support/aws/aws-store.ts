@@ -45,12 +45,12 @@ export async function createAwsStore(): Promise<AwsStore> {
   const s3 = new S3Client({ ...settings, forcePathStyle: true });
   await createTable(dynamodb, name);
   // Once a minute, the emulator deletes expired items by the real time, which is ahead of a test's manual clock.
-  await dynamodb.send(
-    new UpdateTimeToLiveCommand({
-      TableName: name,
-      TimeToLiveSpecification: { AttributeName: TTL_ATTRIBUTE, Enabled: false },
-    }),
-  );
+  const expiry = new UpdateTimeToLiveCommand({
+    TableName: name,
+    TimeToLiveSpecification: { AttributeName: TTL_ATTRIBUTE, Enabled: false },
+  });
+  // A store without time-to-live refuses this, and deletes nothing.
+  await dynamodb.send(expiry).catch(() => {});
   await s3.send(new CreateBucketCommand({ Bucket: name }));
 
   const open: Aws[] = [];

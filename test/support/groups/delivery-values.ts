@@ -1,5 +1,5 @@
 /** Arbitrary claims and delivery rows, for codec tests. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
 import { type Claim, NO_REQUEST } from '../../../lib/core/groups/group-state.ts';
 import {

@@ -1,6 +1,6 @@
 /** Publishes, reads and generates events with the CloudEvents library. */
 import { CloudEvent, HTTP } from 'cloudevents';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Answer, Api } from '../api.ts';
 import { STREAM } from './publish-steps.ts';
 

@@ -7,7 +7,7 @@ import type { DefinitionsDocument } from '../../../core/policies/definitions.ts'
 import { ENTRIES_MAX } from '../../../core/policies/parse-definitions.ts';
 import { quote } from '../../../core/quote.ts';
 import { invalid, LogError } from '../../../services/shared/log-error.ts';
-import { asFields, type JsonWithRaw } from '../../../wire/fields.ts';
+import { asFields } from '../../../wire/fields.ts';
 import { headerTexts } from '../../../wire/header-texts.ts';
 import { type JsonPiece, scanFirstElements, visitFields } from '../../../wire/json-text.ts';
 import {
@@ -122,9 +122,8 @@ function hasField(bytes: Uint8Array, field: string, sections: readonly Entries[]
 
 /** Binding arguments match by the digits that they were written with (SPEC X1). */
 function withDigits(text: Uint8Array, path: string): unknown {
-  const { rawJSON } = JSON as JsonWithRaw;
-  return JSON.parse(utf8Text(text, path), (_key, value, context?: { source: string }) =>
-    typeof value === 'number' && context ? rawJSON(context.source) : value,
+  return JSON.parse(utf8Text(text, path), (_key, value, { source }) =>
+    typeof value === 'number' && source ? JSON.rawJSON(source) : value,
   );
 }
 

@@ -1,4 +1,4 @@
-/** A message in the `sqs` format, and the parts that other formats share. `varve/testing` runs this on Node 20. */
+/** A message in the `sqs` format, and the parts that other formats share. */
 import { isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { awsPartition } from '../../../core/aws-partition.ts';

@@ -184,14 +184,11 @@ async function withTimeout<Result>(
 ): Promise<Result> {
   request.signal?.throwIfAborted();
   const abort = new AbortController();
-  let end = (): void => {};
-  // Not Promise.withResolvers: the deployment plugin also runs on Node 20.
-  const late = new Promise<never>((_, reject) => {
-    end = () => {
-      reject(new AttemptTimeout());
-      abort.abort();
-    };
-  });
+  const { promise: late, reject } = Promise.withResolvers<never>();
+  const end = (): void => {
+    reject(new AttemptTimeout());
+    abort.abort();
+  };
   const cancel = clock.alarm(limitMs, end);
   request.signal?.addEventListener('abort', end);
   try {

@@ -1,4 +1,4 @@
-/** Reads and upgrades a table's layout for `varve upgrade` and deployments, which can run on Node 20. */
+/** Reads and upgrades a table's layout for `varve upgrade` and deployments. */
 
 import { DynamoDBClient, type DynamoDBClientConfig } from '@aws-sdk/client-dynamodb';
 import type { LayoutState } from '../../../core/layout.ts';

@@ -1,6 +1,6 @@
 /** Keeps disk space available: guards the last free bytes, and returns surplus pages to the file system (SPEC FD3). */
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, existsSync, rmSync, type StatsFs, statfsSync } from 'node:fs';
+import { appendFileSync, existsSync, rmSync, statfsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import type { Append } from '../../../ports/log-store.ts';
@@ -24,9 +24,8 @@ export interface Space {
 }
 
 export function diskSpace(folder: string): Space {
-  const stats: StatsFs & { readonly frsize?: number } = statfsSync(folder);
-  // Early versions of Node 24 lack the unit of the counts. On virtiofs, `bsize` is 256 times as much.
-  const { bavail, blocks, bsize, frsize = bsize } = stats;
+  // The counts are in units of `frsize`. On virtiofs, `bsize` is 256 times as much.
+  const { bavail, blocks, frsize } = statfsSync(folder);
   const reserved = Math.min(FREE_BYTES_MIN, Math.floor(blocks * frsize * FREE_SHARE_MIN));
   return { free: bavail * frsize, reserved };
 }
