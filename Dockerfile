@@ -1,7 +1,7 @@
 # On a folder:        docker run -p 127.0.0.1:4600:4600 -v varve:/data varve --users /data/users.json
 # On S3 and DynamoDB: docker run -p 127.0.0.1:4600:4600 -e AWS_REGION=… -e VARVE_JWT_ISSUER=… -e VARVE_JWT_AUDIENCE=… varve --bucket … --table …
 # It starts only with users or tokens (docs/access.md), or with --insecure.
-FROM node:26-trixie-slim AS console
+FROM node:26-bookworm-slim AS console
 WORKDIR /varve
 COPY package.json package-lock.json tsconfig.json ./
 COPY bin/require-node.js bin/
@@ -10,7 +10,7 @@ RUN npm run prestart
 COPY lib lib
 RUN node scripts/build-console.ts > console-page.ts
 
-FROM node:26-trixie-slim
+FROM node:26-bookworm-slim
 ENV NODE_ENV=production
 # Writable even if the root file system is read-only.
 ENV VARVE_ADDRESS_FILE=/dev/shm/varve-address

@@ -30,9 +30,9 @@ jobs:
       matrix:
         lane: [unit, emulator, server, idle]
     runs-on: ubuntu-latest
-    # .ci/run needs root on Debian. Node 20 is the oldest that Varve supports.
+    # .ci/run needs root on Debian.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The durability tests mount small disks and trace system calls.
       options: --init --cap-add SYS_ADMIN --cap-add SYS_PTRACE --security-opt apparmor=unconfined
     timeout-minutes: 180
@@ -46,17 +46,18 @@ jobs:
         with:
           go-version-file: examples/signed-go/go.mod
           cache: false
-      # Provides the Python of LocalStack.
+      # Provides Python, Java and Maven, of which Debian's are too old.
       - uses: mamba-org/setup-micromamba@v2
       - name: Prepare the container
         run: |
           chown -R root: "$GITHUB_WORKSPACE" "$HOME"
           apt-get update -q
-          apt-get install -y -q --no-install-recommends jq python3-venv
-          npm install --global npm@11
+          apt-get install -y -q --no-install-recommends jq
+          micromamba create -y -q -p /opt/tools -c conda-forge "python=$(cat .python-version)"
+          echo /opt/tools/bin >>"$GITHUB_PATH"
       - name: Install Java for the stream client
         if: env.VARVE_TEST_FULL
-        run: apt-get install -y -q --no-install-recommends default-jdk-headless maven
+        run: micromamba install -y -q -p /opt/tools -c conda-forge openjdk=25 maven
       - run: bash .ci/run ${{ matrix.lane }}
         env:
           VARVE_COPY_REPORTS: reports
@@ -73,7 +74,7 @@ jobs:
     if: always()
     runs-on: ubuntu-latest
     # The reports have absolute paths, and every container has the workspace at the same one.
-    container: node:24-bookworm
+    container: node:26-bookworm
     timeout-minutes: 10
     steps:
       - name: Require every lane to pass
