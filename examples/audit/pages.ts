@@ -6,7 +6,7 @@ const PAGE = 100;
 const stream = connect().stream(`audit.${process.argv[2]}`);
 
 let before: number | undefined;
-for (let isLast = false; !isLast; ) {
+for (let isLast = false; !isLast;) {
   const page = [];
   for await (const event of stream.read({ newest: PAGE, before })) page.unshift(event);
   for (const event of page) console.log(`${event.offset} ${event.text()}`);

@@ -82,7 +82,7 @@ export function scanFirstElements(
 export function compactJson(source: Uint8Array): Uint8Array {
   const target = new Uint8Array(source.length);
   let length = 0;
-  for (let position = 0; position < source.length; ) {
+  for (let position = 0; position < source.length;) {
     const byte = source[position] ?? SPACE;
     const end = byte === QUOTE ? skipString(source, position) : position + 1;
     if (byte > SPACE) {

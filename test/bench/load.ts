@@ -27,7 +27,7 @@ export async function sampleLoad({ senders, messages }: Lanes, seconds: number) 
 
   await Promise.all(
     senders.map(async (send) => {
-      for (let sentMs = performance.now(); sentMs < endMs; ) {
+      for (let sentMs = performance.now(); sentMs < endMs;) {
         await send();
         const answeredMs = performance.now();
         if (sentMs >= countFromMs) latencies.push(answeredMs - sentMs);

@@ -40,7 +40,7 @@ function encodeStreamWindow(): Buffer {
   const entries = Object.entries(HEADERS).map(([name, value]) => [name, string(value)]);
   const metadata = application(Object.fromEntries(entries));
   const frames: Buffer[] = [];
-  for (let id = 0; id < WINDOW_MESSAGES; ) {
+  for (let id = 0; id < WINDOW_MESSAGES;) {
     const bodies = BODIES.slice(id, id + FRAME_MESSAGES);
     const frame = encodeFrame(KEY.publish, (fields) =>
       fields

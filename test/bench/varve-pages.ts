@@ -22,7 +22,7 @@ export const checkingReaders: {
     for (const { offset } of messages) check(offset, LARGE_BYTES);
   },
   ndjson: (page, check) => {
-    for (let start = 0; start < page.length; ) {
+    for (let start = 0; start < page.length;) {
       const end = page.indexOf(0x0a, start);
       const { offset }: { offset: number } = JSON.parse(page.toString('utf8', start, end));
       check(offset, LARGE_BYTES);
@@ -59,7 +59,7 @@ export async function readAlternating(port: number, form: string, count: number)
     return connections.reverse()[0]?.send(encodeRequest({ method: 'GET', path, ...accept }));
   };
   let expected = 0;
-  for (let loading = request(0); loading !== undefined; ) {
+  for (let loading = request(0); loading !== undefined;) {
     const { head, body } = await loading;
     const next = Number(/varve-next: *([0-9]+)/i.exec(head)?.[1]);
     loading = next < count ? request(next) : undefined;

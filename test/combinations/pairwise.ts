@@ -49,7 +49,7 @@ export function validPairs(space: Space): Row[] {
 /** Each row starts with a missing pair. Every other factor takes the first value that adds the most missing pairs. */
 export function pairwiseRows(space: Space, chance: Chance): Row[] {
   const rows: Row[] = [];
-  for (let missing = validPairs(space); missing.length > 0; ) {
+  for (let missing = validPairs(space); missing.length > 0;) {
     let row = completed(space, pick(chance, missing));
     for (const [name, values] of Object.entries(space.factors)) {
       if (name in row) continue;

@@ -43,7 +43,7 @@ export function createReferenceExchanges(
 
   /** Removes the bindings of deleted resources, and then any auto-delete exchange that lost its last binding. */
   function settle(): void {
-    for (let changed = true; changed; ) {
+    for (let changed = true; changed;) {
       changed = false;
       for (const [name, exchange] of all) {
         const alive = exchange.bindings.filter(isAlive);

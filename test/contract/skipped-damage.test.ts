@@ -121,7 +121,7 @@ async function runAudit({ audit }, skips = false) {
 /** The offset of each chunk, and the range of each loss. */
 async function walk({ log }, filter) {
   const seen = [];
-  for (let from = 0; from < 60; ) {
+  for (let from = 0; from < 60;) {
     const range = { streamId: STREAM_ID, from: at(from), end: at(60), bytesMax: 1e9 };
     try {
       const chunks = filter

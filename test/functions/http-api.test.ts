@@ -28,7 +28,7 @@ interface ReadPage {
 /** Reads all pages by following `next`. */
 async function walk(stream: string, query: string): Promise<readonly ReadPage[]> {
   const pages: ReadPage[] = [];
-  for (let from = 0, tail = 1; from < tail; ) {
+  for (let from = 0, tail = 1; from < tail;) {
     const response = await call(front, `GET ${stream}/messages?from=${from}&${query}`);
     if (response.status !== 200) throw new Error(`no page: ${response.text}`);
     const page: ReadPage = JSON.parse(response.text);

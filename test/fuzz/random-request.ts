@@ -241,7 +241,7 @@ function damagedTarget(chance: Chance, target: string): string {
 
 function chunked(chance: Chance, body: Uint8Array): Uint8Array {
   const parts: Uint8Array[] = [];
-  for (let start = 0; start < body.length; ) {
+  for (let start = 0; start < body.length;) {
     const part = body.subarray(start, start + 1 + chance.below(40));
     const size = chance.oneIn(12)
       ? chance.pick(['-1', '0x5', 'fffffffff', '', '5 ', '3;a=b'])

@@ -62,7 +62,7 @@ async function stopReading(client, { api, connections }): Promise<void> {
   client.socket.pause();
   client.send('credit', (fields) => fields.uint(1, 0).uint(2, 1_000));
   const sentBytes = () => connections()[0].totals.send_oct;
-  for (let before = 0; sentBytes() < MIB || sentBytes() > before; ) {
+  for (let before = 0; sentBytes() < MIB || sentBytes() > before;) {
     before = sentBytes();
     for (let turn = 0; turn < 20; turn++)
       await api.call('GET /v1/streams/s').then(() => setImmediate());

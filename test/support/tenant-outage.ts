@@ -132,7 +132,7 @@ async function expectFinished(client, { jobs, clock }, { name }): Promise<void> 
   const dead = new Map();
   async function unfinished(): Promise<number> {
     const queue = client.queue(`${name}-dead`);
-    for (let taken = [0]; taken.length > 0; ) {
+    for (let taken = [0]; taken.length > 0;) {
       taken = await queue.get({ max: 100, mode: 'remove' });
       for (const letter of taken) dead.set(letter.text(), letter);
     }

@@ -78,7 +78,7 @@ function columnsOf(message: Message): string {
 export async function offsetsIn(file: Uint8Array): Promise<number[]> {
   const text = await promisify(gunzip)(file);
   const offsets: number[] = [];
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     const end = text.indexOf('\n', start) + 1 || text.length;
     offsets.push(JSON.parse(text.toString('utf8', start, end)).offset);
     start = end;

@@ -87,7 +87,7 @@ export class RowSplitter {
 
   #cells(isPadded: boolean): Cell[] | undefined {
     const cells: Cell[] = [];
-    for (let start = 0; ; ) {
+    for (let start = 0; ;) {
       const cell = this.#cell(isPadded ? this.#afterPadding(start) : start);
       if (cell === undefined) return undefined;
       cells.push(cell);

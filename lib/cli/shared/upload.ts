@@ -43,7 +43,7 @@ export class Upload {
   }
 
   async send(lines: readonly Line[]): Promise<void> {
-    for (let start = 0; start < lines.length; ) {
+    for (let start = 0; start < lines.length;) {
       const batch = lines.slice(start, start + this.#batchMax);
       try {
         const counts = await this.#send(batch);

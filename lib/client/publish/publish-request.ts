@@ -16,8 +16,7 @@ import { type OutgoingMessage, prepareMessage } from './outgoing-message.ts';
 import { type BatchEntry, reportPublishWarnings } from './publish-batch.ts';
 
 export type OutgoingMessages<Payload = unknown> =
-  | OutgoingMessage<Payload>
-  | readonly OutgoingMessage<Payload>[];
+  OutgoingMessage<Payload> | readonly OutgoingMessage<Payload>[];
 
 export interface BatchOptions {
   /** Enables deduplication, so a retry stores only the missing messages. */

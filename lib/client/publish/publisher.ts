@@ -43,8 +43,7 @@ export interface PublisherOptions extends DeliveryTarget {
 const BUFFER_BYTES_DEFAULT = 16 * 1024 * 1024;
 type FailedDelivery = Exclude<Delivery, { kind: 'answered' }>;
 type State =
-  | { readonly kind: 'open' | 'closed' }
-  | { readonly kind: 'failed'; readonly error: ClientError };
+  { readonly kind: 'open' | 'closed' } | { readonly kind: 'failed'; readonly error: ClientError };
 
 export class Publisher<Input = unknown> implements AsyncDisposable {
   readonly #tools: DeliveryTools;

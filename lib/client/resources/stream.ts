@@ -346,7 +346,7 @@ export class Stream<Payload = unknown, Input = Payload> extends Handlers<Payload
   }
 
   async *segments(): Listing<SegmentInfo> {
-    for (let from: number | null = 0; from !== null; ) {
+    for (let from: number | null = 0; from !== null;) {
       const page: { segments: SegmentInfo[]; next: number | null } = await this.#resource
         .at('segments')
         .call('GET', { query: { from } });

@@ -9,8 +9,7 @@ export interface Issue {
 }
 
 export type Result<Output = unknown> =
-  | { readonly value: Output; readonly issues?: undefined }
-  | { readonly issues: readonly Issue[] };
+  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
 
 /** Yields inputs, and gets the validator's result for each. */
 type Attempts = Generator<unknown, Result, Result>;

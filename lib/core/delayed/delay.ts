@@ -15,8 +15,7 @@ export const DELAY_HEADER = 'x-delay';
 
 /** Relative to the message's arrival, or an absolute time. */
 export type RequestedDelay =
-  | { readonly kind: 'after'; readonly ms: number }
-  | { readonly kind: 'at'; readonly ms: number };
+  { readonly kind: 'after'; readonly ms: number } | { readonly kind: 'at'; readonly ms: number };
 
 export type ParsedDelay =
   | { readonly kind: 'ok'; readonly delay: RequestedDelay }

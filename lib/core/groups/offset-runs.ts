@@ -104,7 +104,7 @@ function mergeAll(sets: readonly OffsetRuns[], from: number, to: number): Offset
   if (endOfRuns(a) < (firstOf(b) ?? Infinity)) return a.concat(b);
   if (endOfRuns(b) < (firstOf(a) ?? Infinity)) return b.concat(a);
   const builder = new RunsBuilder();
-  for (let inA = 0, inB = 0; inA < a.length || inB < b.length; ) {
+  for (let inA = 0, inB = 0; inA < a.length || inB < b.length;) {
     const isA = inB === b.length || (inA < a.length && runAt(a, inA).first <= runAt(b, inB).first);
     const run = isA ? runAt(a, inA++) : runAt(b, inB++);
     builder.add(run.first, endOf(run), run);

@@ -17,8 +17,7 @@ interface Rejected {
 }
 
 export type ParsedName<Name extends string> =
-  | { readonly kind: 'ok'; readonly name: Name }
-  | Rejected;
+  { readonly kind: 'ok'; readonly name: Name } | Rejected;
 
 /** These belong to the service, as in AMQP 0.9.1, where a broker owns `amq.` (SPEC P9). */
 const RESERVED_PREFIXES = ['amq.', 'varve.'];

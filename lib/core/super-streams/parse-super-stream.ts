@@ -11,8 +11,7 @@ import {
 } from './super-stream.ts';
 
 export type ParsedSuperStream =
-  | { readonly kind: 'ok'; readonly declaration: SuperStreamDeclaration }
-  | RejectedSetting;
+  { readonly kind: 'ok'; readonly declaration: SuperStreamDeclaration } | RejectedSetting;
 
 type ParsedLayout = { readonly kind: 'ok'; readonly layout: PartitionLayout } | RejectedSetting;
 

@@ -19,8 +19,7 @@ export interface Publish {
 
 export type PlainMethod = Method<Exclude<MethodName, 'basic.publish'>>;
 export type Command =
-  | Publish
-  | { readonly method: PlainMethod; readonly content?: undefined; readonly bytes: number };
+  Publish | { readonly method: PlainMethod; readonly content?: undefined; readonly bytes: number };
 
 export class ContentAssembler {
   readonly #transport: Transport;

@@ -87,7 +87,7 @@ export function layoutOf(message: Buffer): Layout | undefined {
   const values: (number | undefined)[] = [];
   const bodies: { readonly start: number; readonly value: number }[] = [];
   let bodyEnd = message.length;
-  for (let start = 0; start < message.length; ) {
+  for (let start = 0; start < message.length;) {
     const section = sectionAt(message, start);
     if (section === undefined) return undefined;
     const value = endOf(message, start + 1);

@@ -269,7 +269,7 @@ export async function killParkedOverLimit(
   reference: GroupReference,
 ): Promise<void> {
   const becomes: RowMove['becomes'] = (past) => killDelivery(past, components.clock.nowMs());
-  for (let from: number | null = 0; from !== null; ) {
+  for (let from: number | null = 0; from !== null;) {
     const query: RowQuery = { kind: 'parked', from, limit: PARKED_PAGE };
     from = await retryGroupUpdate(components, async () => {
       const loaded = await loadGroup(components, reference);

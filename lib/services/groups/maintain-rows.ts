@@ -15,7 +15,7 @@ export async function maintainRows(
   components: Components,
   loaded: LoadedGroup,
 ): Promise<GroupView | undefined> {
-  for (let view = await viewOf(components, loaded); ; ) {
+  for (let view = await viewOf(components, loaded); ;) {
     const index = laneToReview(view);
     if (index !== undefined) view = await withLanes(components, { loaded, view }, [index]);
     const planned = index === undefined ? planRowMaintenance(view) : planReview(view, index);

@@ -55,7 +55,7 @@ export class MessageKeys {
 
   async *#chunks(loaded: LoadedGroup, first: number, end: number): AsyncGenerator<StoredChunk> {
     const { streamId } = loaded.stream;
-    for (let from = first; from < end; ) {
+    for (let from = first; from < end;) {
       const range = { streamId, from: offset(from), end: offset(end), bytesMax: READ_BYTES_MAX };
       const found = await this.#log.readChunks(range).catch(ifLost);
       if (found instanceof LostMessages) {

@@ -150,7 +150,7 @@ export class Follower<Session extends Reader> {
       for (const one of replay.subscriptions)
         if (isReplayed(one)) filters.set(one.filter, replay, one);
     const end = Math.max(...replays.map(({ to }) => to));
-    for (let at = Math.min(...replays.map(({ from }) => from)); at < end; ) {
+    for (let at = Math.min(...replays.map(({ from }) => from)); at < end;) {
       const page = await this.#log.read(at, PAGE);
       this.#reportGap(page.gap);
       yield matchPage(page, filters);

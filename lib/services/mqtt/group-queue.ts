@@ -164,7 +164,7 @@ export async function releaseGroupQueue(components: Components, hold: Hold): Pro
 
 export async function listShares(components: Components): Promise<Share[]> {
   const shares: Share[] = [];
-  for (let startAfter: string | undefined = ''; startAfter !== undefined; ) {
+  for (let startAfter: string | undefined = ''; startAfter !== undefined;) {
     const { items, hasMore } = await listQueues(components, {
       prefix: GROUP_QUEUE_PREFIX,
       startAfter,

@@ -84,7 +84,7 @@ function notFound({ count }: Batch): QueueAppendResult {
 }
 
 async function submit({ appends }: Components, whole: Append, { storesPrefix }: AppendOptions) {
-  for (let append = whole; ; ) {
+  for (let append = whole; ;) {
     const outcome = await appends.submit(append);
     const fitting =
       outcome.kind === 'reject' && outcome.code === 'queue_full' ? outcome.fitting : 0;

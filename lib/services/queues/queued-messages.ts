@@ -79,7 +79,7 @@ export async function* readStored(
 ): AsyncGenerator<readonly StoredMessage[]> {
   // Where messages are published singly, each one between the runs would cost a read of its own.
   const skipsGaps = lastChunk === next - 1 && runs.length > 1 && countOf(runs) <= SCATTERED_MAX;
-  for (let left = runs; left[0] !== undefined; ) {
+  for (let left = runs; left[0] !== undefined;) {
     const from = left[0].first;
     const end = offset(endOfRuns(belowOffset(left, from + STEP_MESSAGES_MAX)));
     const range = { streamId, from, end, bytesMax: READ_BYTES, isOneRound: true };

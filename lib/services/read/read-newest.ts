@@ -142,7 +142,7 @@ async function scanWindow(
     loadedState: state,
   };
   let found: Found = { from, chunks: [], first: state.first };
-  for (let next = from; next < before; ) {
+  for (let next = from; next < before;) {
     const { gap, chunks, ...page } = await scanPage(log, { ...bounds, from: next }, scan);
     const { first } = page.state;
     if (gap === undefined) found = { ...found, chunks: [...found.chunks, ...chunks] };

@@ -26,7 +26,7 @@ export function listCatalog(
 ): Promise<ListPage<StreamEntry>> {
   return listPage(query, async (wider) => {
     const found: StreamEntry[] = [];
-    for (let page = wider; ; ) {
+    for (let page = wider; ;) {
       const entries = await catalog.list({ ...page, needs: kind });
       found.push(
         ...entries.filter(

@@ -288,7 +288,7 @@ export class Presence {
   async #sweepQueues(ended: readonly string[]): Promise<void> {
     // On a shared store, claims expire together with the record.
     const members = (this.ownsStore ? ended : []) as readonly MemberName[];
-    for (let startAfter: string | undefined = ''; startAfter !== undefined; ) {
+    for (let startAfter: string | undefined = ''; startAfter !== undefined;) {
       const { items, hasMore } = await listQueues(this.#components, { ...FIRST_PAGE, startAfter });
       for (const { name, definition } of items) {
         if (definition.gateway) await this.findQueue(name);

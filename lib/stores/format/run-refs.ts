@@ -59,7 +59,7 @@ function decode(encoded: Uint8Array): RunRefs {
   const reader = new VarintReader(encoded.subarray(0, end));
   const base = reader.next('base');
   const refs: ChunkRef[] = [];
-  for (let timeMs = 0; reader.position < end; ) {
+  for (let timeMs = 0; reader.position < end;) {
     const countAndMark = reader.next('count');
     const chunkBytes = reader.next('chunk bytes');
     timeMs += reader.next('time');

@@ -67,7 +67,7 @@ function counting(objects: Objects, taken: Taken): Objects {
 
 /** Pages through all messages up to `end`. */
 async function walk(end: number, step: (from: Offset) => Promise<number>): Promise<void> {
-  for (let from = at(0); from < end; ) {
+  for (let from = at(0); from < end;) {
     const next = await step(from);
     if (next <= from) throw new Error(`nothing from ${from} on`);
     from = at(next);

@@ -11,7 +11,7 @@ const MESSAGES = 100;
 async function openTimes(): Promise<MemoryAws> {
   const store = openMemoryAws({ packing: { pieceBytes: 1e9, pieceObjectsMax: 3 } });
   await createStream(store, { segment_max_bytes: 1_500 });
-  for (let n = 0; n < MESSAGES; ) {
+  for (let n = 0; n < MESSAGES;) {
     const requests = n % 5 === 0 ? Math.min(3, MESSAGES - n) : 1;
     const appends = Array.from({ length: requests }, () =>
       append(batchOfSize(1, 100), { timeMs: 2 * Math.floor(n++ / 2) }),

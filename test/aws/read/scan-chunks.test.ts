@@ -59,7 +59,7 @@ function wanting(value: string): MessageFilter {
 async function scan({ log }: MemoryAws, filter: MessageFilter, bytesMax = 9 * BLOCK_BYTES) {
   const end = (await log.tail(STREAM))?.next ?? at(0);
   const seen: number[] = [];
-  for (let from = at(0); from < end; ) {
+  for (let from = at(0); from < end;) {
     const range = { streamId: STREAM_ID, from, end, bytesMax };
     const scanned = await log.scanChunks(range, filter);
     if (scanned.end <= from) throw new Error(`nothing was looked at from ${from}`);

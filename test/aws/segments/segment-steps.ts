@@ -65,7 +65,7 @@ export async function walk(
 ): Promise<readonly number[]> {
   const seen: number[] = [];
   const { first = offset(0), next: end = offset(0) } = (await store.log.tail(STREAM)) ?? {};
-  for (let at = first; at < end; ) {
+  for (let at = first; at < end;) {
     await between();
     const range = { streamId: STREAM_ID, from: at, end, bytesMax };
     const chunks = await store.log.readChunks(range);

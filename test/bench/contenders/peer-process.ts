@@ -39,7 +39,7 @@ export async function startPeer(
 }
 
 async function answering(port: number): Promise<void> {
-  for (const endMs = performance.now() + START_MS_MAX; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + START_MS_MAX; performance.now() < endMs;) {
     try {
       (await openSocket(port)).destroy();
       return;

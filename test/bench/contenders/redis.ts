@@ -87,7 +87,7 @@ async function followAll(
 /** Runs until its connection closes. */
 async function followOne(redis: Redis, heard: (body: string) => void): Promise<void> {
   try {
-    for (let last = '$'; ; ) {
+    for (let last = '$'; ;) {
       const streams = await redis.xread('COUNT', PAGE, 'BLOCK', 2_000, 'STREAMS', 'live', last);
       for (const [id, [, body = '']] of streams?.[0]?.[1] ?? []) {
         heard(body);

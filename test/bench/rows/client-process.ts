@@ -19,7 +19,7 @@ const trial = LOADS[load](await CLIENTS[client.kind](client, name), newJob, call
 
 const COMMANDS = {
   async warmUp(messages) {
-    for (let left = messages; left > 0; ) {
+    for (let left = messages; left > 0;) {
       await trial.prepare?.();
       left -= (await trial.round(left)).count;
     }

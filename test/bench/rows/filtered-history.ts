@@ -100,7 +100,7 @@ function batchOf(bodies: readonly string[], rare: number): Buffer {
 
 /** Waits until every segment but the active one is packed. */
 export async function untilPacked(server: ServerProcess): Promise<void> {
-  for (const startMs = performance.now(); performance.now() - startMs < PACKED_WITHIN_MS; ) {
+  for (const startMs = performance.now(); performance.now() - startMs < PACKED_WITHIN_MS;) {
     const { segments } = await call(server, 'GET', `${STREAM}/segments?limit=1000`);
     if (Array.isArray(segments) && segments.every(({ state }) => state !== 'sealed')) return;
     await wait(200);

@@ -63,7 +63,7 @@ export async function* measureJobs({ folder, under, baseline }, { quick, peers, 
 }
 
 async function warmUp(trial, messages) {
-  for (let taken = 0; taken < messages; ) {
+  for (let taken = 0; taken < messages;) {
     await trial.prepare?.();
     taken += (await trial.round()).perSecond * SECONDS;
   }

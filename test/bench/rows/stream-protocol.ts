@@ -82,7 +82,7 @@ async function publishAll(client, stream, optionsOf) {
     if (code) progress.reject(new Error(`a publish failed with the code ${code}`));
     else progress.resolve();
   });
-  for (let sent = 0; confirmed < ROUND_MESSAGES; ) {
+  for (let sent = 0; confirmed < ROUND_MESSAGES;) {
     if (sent < ROUND_MESSAGES && sent - confirmed < IN_FLIGHT) {
       const body = noise.subarray(sent * BODY_BYTES, (sent + 1) * BODY_BYTES);
       await publisher.send(body, optionsOf(sent++));

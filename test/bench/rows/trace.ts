@@ -107,7 +107,7 @@ export async function measureFleetTrace({ seed }) {
   };
   const read = { stream: 's', limit: 1_000, bytesMax: 1 << 20, waitMs: 0, filtering };
   const [startMs, offsets] = [clock.elapsedMs(), []];
-  for (let page = { next: 0 }; !page.upToDate; ) {
+  for (let page = { next: 0 }; !page.upToDate;) {
     const position = { kind: 'offset', offset: page.next };
     page = await request((instance) => readMessages(instance, { ...read, position }, signal));
     offsets.push(...page.chunks.map(({ base }) => base));

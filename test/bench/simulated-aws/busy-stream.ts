@@ -111,7 +111,7 @@ export class BusyStream {
   /** The names of the remaining chunks, in order. */
   *namesAfter(after = '') {
     let low = 0;
-    for (let high = this.next; low < high; ) {
+    for (let high = this.next; low < high;) {
       const middle = (low + high) >> 1;
       if (this.#nameOf(middle) > after) high = middle;
       else low = middle + 1;

@@ -143,7 +143,7 @@ function latencies(results) {
 export async function measureImport({ seed, rate = 50 }) {
   const { fleet, publish } = await prepare({ seed, protection: 'key' });
   const runImport = async () => {
-    for (let first = 0; first < IMPORTED; ) {
+    for (let first = 0; first < IMPORTED;) {
       const ids = Array.from({ length: KEYS_PER_REQUEST_MAX }, (_, at) => `row ${first + at}`);
       if (!(await publish(ids)).isFailed) first += ids.length;
     }

@@ -165,7 +165,7 @@ async function work(stage: Stage, { handle, ...receiver }, signal: AbortSignal):
     waitMs: 5_000,
     takeTurn: async () => {},
   };
-  for (let settle: object | undefined; !signal.aborted; ) {
+  for (let settle: object | undefined; !signal.aborted;) {
     const { delivered } = await receiveFromQueue(api, { ...request, settle }, signal);
     if (delivered) await handle(delivered.chunks);
     settle = delivered && { claim: delivered.token, selection: { kind: 'all' } };

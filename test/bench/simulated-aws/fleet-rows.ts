@@ -335,7 +335,7 @@ async function measureReturns({ seed }) {
     await fleet.run(settle(setUp, 1_000, { kind: 'terminal', reason: '' }));
   const figures = { redriven: 0, requests: 0 };
   const workers = Array.from({ length: 16 }, async () => {
-    for (const instance = fleet.instance(); !figures.seconds; ) await settle(instance, 1);
+    for (const instance = fleet.instance(); !figures.seconds;) await settle(instance, 1);
   });
   await fleet.run(fleet.sleep(1_000));
   const startMs = clock.elapsedMs();

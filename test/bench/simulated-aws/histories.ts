@@ -142,7 +142,7 @@ export async function readHistory(
   const filtering = filter && { filter, takeTurn: async () => {} };
   const read = { stream, limit: 10_000, bytesMax: MIB, waitMs: 0, filtering };
   let found = 0;
-  for (let page = { next: 0 }; !page.upToDate; ) {
+  for (let page = { next: 0 }; !page.upToDate;) {
     const position = { kind: 'offset', offset: page.next };
     page = await readMessages(api, { ...read, position }, signal);
     found += page.chunks.reduce((sum, { count }) => sum + count, 0);

@@ -55,7 +55,7 @@ async function medianCommand(stage, newKey: () => string) {
 /** Until a few runs of `maintain` have changed nothing. Returns the indexes. */
 async function awaitIndexes({ table, fastApi, sleep }) {
   const { streamId } = await fastApi.log.tail('s');
-  for (let endBefore = -1; ; ) {
+  for (let endBefore = -1; ;) {
     await sleep(3 * MINUTE_MS);
     const { indexes } = await loadKeyIndexes(table, streamId);
     const end = indexes.at(-1)?.end ?? 0;

@@ -81,7 +81,7 @@ export async function runSpike(stage: Stage, load, { seed, rate, headroom = HEAD
   stage.provision((headroom * rate * (steady[0].units + steady[1].units)) / 2, SAVED_MS);
   await minute(10);
   const minutes = [];
-  for (let calm = 0; calm < CALM_MINUTES && minutes.length < MINUTES_MAX; ) {
+  for (let calm = 0; calm < CALM_MINUTES && minutes.length < MINUTES_MAX;) {
     const figures = await minute();
     minutes.push(figures);
     calm = figures.failed > 0 || figures.isBehind ? 0 : calm + 1;

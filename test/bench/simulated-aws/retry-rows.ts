@@ -112,7 +112,7 @@ async function measureRetry({ seed }, size: number) {
     await settleInQueue(instance, 'jobs', { claim: delivered.token, selection: { kind: 'all' } });
   };
   const workers = Array.from({ length: WORKERS }, async (_, index) => {
-    for (const instance = fleet.instance(); !isOver; )
+    for (const instance = fleet.instance(); !isOver;)
       await handleSome(instance, `w${index}`).catch(countFailure);
   });
   const publishing = (async () => {
@@ -196,7 +196,7 @@ async function measureOpening({ seed }, groups: number) {
     );
   }
   const latenciesMs: number[] = [];
-  for (const instance = fleet.instance(); latenciesMs.length < OPENINGS; ) {
+  for (const instance = fleet.instance(); latenciesMs.length < OPENINGS;) {
     await fleet.run(fleet.sleep(61_000));
     const startMs = clock.elapsedMs();
     await fleet.run(publish(instance));

@@ -56,7 +56,7 @@ function createLog(seed: number) {
   async function command(client): Promise<number> {
     const startMs = stage.clock.elapsedMs();
     const key = newKey();
-    for (let stored = 0; stored === 0; ) {
+    for (let stored = 0; stored === 0;) {
       const known = counts.get(key) ?? 0;
       const { length } = await Array.fromAsync(client.stream('s').read({ key, from: 0 }));
       if (length < known) throw new Error(`${key} has ${length} events instead of ${known}`);
@@ -96,7 +96,7 @@ async function loadedCommands({ stage, random, command }, rate: number, count: n
   const { client, usage } = createApiFunction(stage);
   const times = await runTicking(stage, async () => {
     const started = [];
-    for (let atMs = stage.clock.elapsedMs(); started.length < count; ) {
+    for (let atMs = stage.clock.elapsedMs(); started.length < count;) {
       atMs -= (1_000 * Math.log(1 - random())) / rate;
       if (atMs - stage.clock.elapsedMs() >= 1) await stage.sleep(atMs - stage.clock.elapsedMs());
       started.push(command(client()));

@@ -107,7 +107,7 @@ test('K6: a damaged message fails only a receive that has nothing else to delive
       range.end > 20 ? Promise.reject(corruptError('a damaged chunk')) : read(range),
     );
   onTestFinished(() => spy.mockRestore());
-  for (let keys = ''; keys.length < 20; ) keys += keysIn(await finish(20));
+  for (let keys = ''; keys.length < 20;) keys += keysIn(await finish(20));
 
   expect((await api.call(`POST ${path}/receive`, { body: {} })).json()).toMatchObject({
     code: 'corrupt_data',

@@ -30,7 +30,7 @@ function crashesOn({ crashes }, texts) {
 
 /** A process fills its slots, and then finishes all of its claims or none. */
 async function workUntil(world, worker, isFinished) {
-  for (let run = 0, waits = 0; waits < 300; ) {
+  for (let run = 0, waits = 0; waits < 300;) {
     const claims = await receiveAll(world, worker, worker.isUnnamed ? undefined : `run-${run}`);
     const texts = claims.flatMap(({ messages }) => messages.map(({ text }) => text));
     if (crashesOn(world, texts)) run++;

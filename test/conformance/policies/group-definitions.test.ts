@@ -89,7 +89,7 @@ describe.each(STORES)('groups in definitions, in %s', (store) => {
     const document = { queues: [{ name: 'q' }], groups: [...GROUPS, { stream: 's', name: 'new' }] };
 
     const actions: string[] = [];
-    for (let query: string | null = ''; query !== null; ) {
+    for (let query: string | null = ''; query !== null;) {
       const { changes, progress } = await load(api, document, `?partial=true${query}`);
       actions.push(changes.map(({ action }) => action).join());
       query = progress.resume && `&resume=${progress.resume}`;

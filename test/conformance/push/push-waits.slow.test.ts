@@ -46,7 +46,7 @@ describe.each([
     await push.publish(path, ...many('a', 20));
     await push.pass(1_000, 10);
     await push.pass(MINUTE, 1_000);
-    for (push.calls.length = 0; push.calls.length === 0; ) await push.pass(500, 500);
+    for (push.calls.length = 0; push.calls.length === 0;) await push.pass(500, 500);
     return push;
   }
 

@@ -83,7 +83,7 @@ test.for([1, 7, 64, 999, 1_000])(
     await createStream(api);
     await publishEach(api, 300, 1, 1, 400, 298);
     const delivered: number[] = [];
-    for (let next = 0; ; ) {
+    for (let next = 0; ;) {
       const page = await readPage(api, { from: next, limit });
       delivered.push(...offsetsOf(page));
       next = page.next;
@@ -100,7 +100,7 @@ test('LR4 O15: paging by max_bytes returns every message once, including empty o
   await createStream(api);
   await publish(api, texts('', '', 'abc', '', 'abcdefghij', '', '', 'abcdef'));
   const pages: (readonly number[])[] = [];
-  for (let next = 0; next < 8; ) {
+  for (let next = 0; next < 8;) {
     const page = await readPage(api, { from: next, max_bytes: 5 });
     pages.push(offsetsOf(page));
     next = page.next;

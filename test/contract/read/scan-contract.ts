@@ -181,7 +181,7 @@ export function describeScans({ ports, restart, maintain }: Subject): void {
   /** Scans to the end, and returns the offsets of all matches. */
   const walk = async (messages: readonly Message[], range: Range, wanted: Wanted) => {
     const found: number[] = [];
-    for (let place = range.from; place < messages.length; ) {
+    for (let place = range.from; place < messages.length;) {
       const { chunks, end } = await scan({ ...range, from: place }, wanted);
       expect(end).toBeGreaterThan(place);
       expect(end).toBeLessThanOrEqual(messages.length);

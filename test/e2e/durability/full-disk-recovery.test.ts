@@ -92,7 +92,7 @@ async function publishes({ call }, path, { key = 'k', bytes = MESSAGE_BYTES } = 
 /** Each message has its offset as its key. Several refusals in a row, because packing frees some space. */
 async function fill(rig, path, afterEach = async () => {}) {
   let accepted = 0;
-  for (let refusals = 0; refusals < 5; ) {
+  for (let refusals = 0; refusals < 5;) {
     if (await publishes(rig, path, { key: `${accepted}` })) {
       accepted++;
       refusals = 0;

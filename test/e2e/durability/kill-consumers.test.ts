@@ -146,7 +146,7 @@ async function publishOn(lane: number): Promise<void> {
 async function consumeOn(name: string): Promise<void> {
   const recorded = consumers.get(name);
   if (recorded === undefined) throw new Error(`no consumer ${name}`);
-  for (let next: number | undefined; ; ) {
+  for (let next: number | undefined; ;) {
     const commit = next === undefined ? '' : `&commit=${next}`;
     const path = `/v1/streams/s/messages?consumer=${name}&filter=${name}&limit=7${commit}`;
     const wasPublished = isPublished;
@@ -184,7 +184,7 @@ interface StoredMessage {
 
 async function readAll(): Promise<readonly StoredMessage[]> {
   const all: StoredMessage[] = [];
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const page = await answerOf('GET', `/v1/streams/s/messages?from=${from}&limit=10000`);
     if (page === undefined) throw new Error('no answer');
     all.push(...(page['messages'] as readonly StoredMessage[]));

@@ -105,7 +105,7 @@ async function describeStream(): Promise<{
 
 async function readRetained(first: number): Promise<ReadonlyMap<number, string>> {
   const found = new Map<number, string>();
-  for (let from = first; ; ) {
+  for (let from = first; ;) {
     const response = await fetch(`${stream()}/messages?from=${from}&limit=10000&max_bytes=4194304`);
     const page: { messages: { offset: number; json: string }[]; next: number; gap?: object } =
       JSON.parse(await response.text());

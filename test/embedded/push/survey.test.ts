@@ -31,7 +31,7 @@ test('PU14: a runner sees no append before its receives can', async () => {
   ]);
   // Awaiting only microtasks holds back the reply of the writer thread.
   const stored = database.prepare('SELECT next FROM stream');
-  for (const endMs = Date.now() + 30_000; stored.get().next === 0 && Date.now() < endMs; )
+  for (const endMs = Date.now() + 30_000; stored.get().next === 0 && Date.now() < endMs;)
     await null;
 
   expect([stored.get().next, ...(await tails())]).toEqual([1, 0, 0]);

@@ -35,7 +35,7 @@ function scan({ reader }: PackedStore, value: string, bytesMax: number): readonl
   };
   const end = reader.tail(S)?.next ?? at(0);
   const seen: number[] = [];
-  for (let from = at(0); from < end; ) {
+  for (let from = at(0); from < end;) {
     const scanned = reader.scan({ streamId: S_ID, from, end, bytesMax }, filter);
     if (scanned.end <= from) throw new Error(`nothing was looked at from ${from}`);
     seen.push(...scanned.chunks.map(({ base }) => base));

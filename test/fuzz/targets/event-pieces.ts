@@ -37,7 +37,7 @@ export const eventPieces = plainTarget('event-pieces', 20_000, (chance) => {
 function cut(chance: Chance, source: Uint8Array): Uint8Array[] {
   const most = chance.pick([1, 3, 20]);
   const pieces: Uint8Array[] = [];
-  for (let start = 0; start < source.length; ) {
+  for (let start = 0; start < source.length;) {
     const end = start + 1 + chance.below(most);
     pieces.push(source.subarray(start, end));
     start = end;

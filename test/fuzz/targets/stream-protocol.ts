@@ -70,7 +70,7 @@ function decodeAll(source, step) {
   };
   const { error } = attempt(StreamError, () => {
     for (let at = 0; at < source.length; at += step)
-      for (let rest = source.subarray(at, at + step); rest.length > 0; )
+      for (let rest = source.subarray(at, at + step); rest.length > 0;)
         rest = splitter.read(rest, take);
   });
   return error ? [...seen, error.message] : seen;

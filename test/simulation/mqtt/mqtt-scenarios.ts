@@ -152,7 +152,7 @@ async function begin(world, { seed }): Promise<MqttStage> {
 
 async function loggedTexts({ log }): Promise<Set<string>> {
   const texts = new Set<string>();
-  for (let at = 0, end = await log.end(); at < end; ) {
+  for (let at = 0, end = await log.end(); at < end;) {
     const { chunks, next } = await log.read(at, { limit: 1_000, bytesMax: 100_000 });
     for (const [, { body }] of recordsOf(chunks)) texts.add(`${Buffer.from(body)}`);
     at = next;

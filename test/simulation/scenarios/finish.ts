@@ -103,7 +103,7 @@ async function tidy({ context, process }: Service, name: StreamName): Promise<vo
 async function packAll(context: AwsContext, stream: CachedStream): Promise<void> {
   const { streamId, first } = stream.tail;
   for await (const found of sealedSegments(context.table, streamId, first)) {
-    for (let segment = found; segment.packedMs === undefined; ) {
+    for (let segment = found; segment.packedMs === undefined;) {
       await packPiece(context, stream, segment);
       const item = await context.table.get(segmentKey(streamId, segment.first));
       if (item === undefined) break;
@@ -135,7 +135,7 @@ async function readAll(stage: Stage, { log }: Service, stream: StreamName): Prom
   const state = await log.tail(stream);
   if (live === undefined || state === undefined) return;
   const place = { stream, streamId: state.streamId, limit: 1_000 };
-  for (let from = state.first; from < state.next; ) {
+  for (let from = state.first; from < state.next;) {
     const bytes = { bytesMax: PAGE_BYTES, firstBytesMax: PAGE_BYTES };
     const page = await readPage(log, { ...place, ...bytes, from });
     demand(page.gap === undefined && page.next > from, 'LIVE_NOT_READ', () => `${from}`);

@@ -157,8 +157,7 @@ function give(
 }
 
 type Planned =
-  | { readonly again: Claim }
-  | { readonly change: GroupChange; readonly claim?: Claim | undefined };
+  { readonly again: Claim } | { readonly change: GroupChange; readonly claim?: Claim | undefined };
 
 function planNext(view: GroupView, receiver: Receiver, blocked = false): Planned | undefined {
   const step = planReceive(view, receiver, { blocked });

@@ -39,7 +39,7 @@ async function checkRestored(stage, process, { owed, cancelled, step }) {
 async function* arrivedMessages({ streams, oracle }, { log }) {
   for (const stream of streams) {
     const { streamId, next: end = 0 } = (await log.tail(stream)) ?? {};
-    for (let from = 0; from < end; ) {
+    for (let from = 0; from < end;) {
       const ids = (await log.readChunks({ streamId, from, end, bytesMax: 1_000 })).flatMap(
         messageIds,
       );

@@ -75,7 +75,7 @@ async function remind(stage) {
 async function* published({ log }) {
   for (const stream of STREAMS) {
     const { streamId, next: end } = await log.tail(stream);
-    for (let from = 0; from < end; )
+    for (let from = 0; from < end;)
       for (const chunk of await log.readChunks({ streamId, from, end, bytesMax: 1 << 20 })) {
         from += chunk.count;
         for (const { body, headers } of decodeBatch(chunk)) {

@@ -20,7 +20,7 @@ export class FrameSplitter {
 
   /** Passes each frame without its size, until `take` returns false. Returns the input that is left. */
   read(chunk: Buffer, take: (frame: Buffer) => boolean): Buffer {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const size = this.#partial ? undefined : this.#sizeAt(chunk, at);
       let frame: Buffer | undefined;
       if (size !== undefined && at + SIZE_BYTES + size <= chunk.length) {

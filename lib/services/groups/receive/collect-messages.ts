@@ -178,7 +178,7 @@ function holds({ base, count }: StoredChunk, at: Offset): boolean {
 
 /** The chunks are in ascending order. */
 function findChunk(chunks: readonly StoredChunk[], at: Offset): StoredChunk | undefined {
-  for (let low = 0, high = chunks.length; low < high; ) {
+  for (let low = 0, high = chunks.length; low < high;) {
     const middle = (low + high) >>> 1;
     const chunk = chunks[middle];
     if (chunk === undefined || holds(chunk, at)) return chunk;

@@ -97,7 +97,7 @@ class ShardLoop {
     const { context, shard, options } = this.#run;
     let poll: ShardPoll | undefined;
     try {
-      for (let stalled = 0; ; ) {
+      for (let stalled = 0; ;) {
         const position = positionOf(poll);
         poll = await pollShard(context.table, shard);
         this.#flags.seen(poll.flagged);

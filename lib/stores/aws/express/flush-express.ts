@@ -133,7 +133,7 @@ async function requireUnneeded(
   streamId: StreamId,
   { base, end }: Pick<Bundle, 'base' | 'end'>,
 ): Promise<void> {
-  for (let at = base; at < end; ) {
+  for (let at = base; at < end;) {
     const segment = await segmentHolding(table, streamId, at);
     const next =
       segment?.packedMs === undefined

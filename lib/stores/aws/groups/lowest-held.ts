@@ -82,7 +82,7 @@ async function lowestHolding(
   kind: RowClass,
 ): Promise<number> {
   let lowest = Number.POSITIVE_INFINITY;
-  for (let query = { kind, from: 0, limit: 1 }; ; ) {
+  for (let query = { kind, from: 0, limit: 1 }; ;) {
     const rows = await loadRows(context, groupId, query);
     lowest = Math.min(lowest, lowestHeldIn(rows, first, settings));
     const last = rows.at(-1);

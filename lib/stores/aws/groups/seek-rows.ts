@@ -69,7 +69,7 @@ async function cutRows(cut: Cut): Promise<readonly RetryKey[] | undefined> {
 }
 
 async function* pagesOf(cut: Cut, kind: RowClass): AsyncGenerator<readonly DeliveryRow[]> {
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const rows = await loadRows(cut, cut.groupId, { kind, from, limit: ROWS_PER_READ });
     yield rows;
     const last = rows.at(-1);

@@ -36,7 +36,7 @@ export async function auditStream(
   watcher: AuditWatcher,
 ): Promise<void> {
   let at: number = tail.first;
-  for (let attempts = 1; at < tail.next; ) {
+  for (let attempts = 1; at < tail.next;) {
     const now = attempts === 1 ? tail : (await context.streams.loadById(tail.streamId))?.tail;
     if (now === undefined) return;
     at = Math.max(at, now.first);

@@ -13,8 +13,7 @@ export interface Snapshot {
 }
 
 export type Attempt =
-  | { readonly kind: 'done'; readonly outcomes: readonly CommitOutcome[] }
-  | Retry;
+  { readonly kind: 'done'; readonly outcomes: readonly CommitOutcome[] } | Retry;
 
 /** An attempt that must be repeated. */
 export type Retry = { readonly kind: 'retry' } & Reason;

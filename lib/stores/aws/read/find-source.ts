@@ -161,7 +161,7 @@ async function* refsOf(
   tail: Tail,
   wanted: RefRange,
 ): AsyncGenerator<readonly PlacedRef[]> {
-  for (let { from } = wanted; from < tail.base; ) {
+  for (let { from } = wanted; from < tail.base;) {
     const items = await itemsFrom(context, tail, { ...wanted, from });
     if (from === wanted.from) context.refCache.recordStart(tail.streamId, from);
     const end = items.at(-1)?.at(-1)?.end ?? from;

@@ -89,7 +89,7 @@ function* pagesOfPiece(
   index: SegmentIndex,
   { first, from: start, bytesMax }: BlockRange,
 ): Generator<PlannedPage, void, void> {
-  for (let from = Math.max(start, index.first); from < index.end; ) {
+  for (let from = Math.max(start, index.first); from < index.end;) {
     const end = Math.min(from + READ_LIMIT_MAX, index.end);
     const run = publicBlocks(index, { first, from, end, bytesMax });
     // Without a run, the messages are sent decoded. That is usually the short rest of the piece.

@@ -104,7 +104,7 @@ async function copyDraft(
   streamId: StreamId,
   { draft, from, add }: DraftCopy,
 ): Promise<boolean> {
-  for (let next = from; next < draft.end; ) {
+  for (let next = from; next < draft.end;) {
     const range = { from: next, end: draft.end, bytesMax: AHEAD_BYTES_MAX };
     const read = await segments.read(streamId, draft, range).catch(ignoreCorrupt);
     for (const chunk of read?.chunks ?? []) {

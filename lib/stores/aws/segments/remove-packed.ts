@@ -26,7 +26,7 @@ export async function removePacked(
   const { table } = context;
   const { streamId } = tail;
   let end = 0;
-  for (let from: number | undefined = tail.first; from !== undefined; ) {
+  for (let from: number | undefined = tail.first; from !== undefined;) {
     const rows = packedRows(context, tail, from);
     from = undefined;
     for await (const row of rows) {

@@ -148,7 +148,7 @@ export class SegmentReader {
 
   async #load(of: NamedPiece, blocks: readonly SegmentBlock[]): Promise<Blocks | undefined> {
     const loads = blocks.map((block) => this.#blocks.cached(keyOf(of, block)));
-    for (let at = 0; at < blocks.length; ) {
+    for (let at = 0; at < blocks.length;) {
       const stretch = uncachedFrom(blocks, loads, at);
       this.#request(of, stretch).forEach((loading, index) => {
         loads[at + index] = loading;

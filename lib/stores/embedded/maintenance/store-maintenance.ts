@@ -136,7 +136,7 @@ class MaintenanceRun {
     const { due, clock } = this.#dependencies;
     const dueByMs = clock.nowMs();
     const endMs = clock.elapsedMs() + EXPIRY_MS_MAX;
-    for (let cursor = BEGINNING; !this.#signal.aborted && clock.elapsedMs() < endMs; ) {
+    for (let cursor = BEGINNING; !this.#signal.aborted && clock.elapsedMs() < endMs;) {
       const stream = due.toExpire(cursor, dueByMs);
       if (stream === undefined) return;
       cursor = stream;

@@ -102,7 +102,7 @@ export class MessageVerifier {
     const [no, next] = [integerOf(row, 'no'), integerOf(row, 'next')];
     const stream = { no, next, name: textOf(row, 'name') };
     watcher.progress({ streams: 1 });
-    for (let at = integerOf(row, 'first'); at < next; ) {
+    for (let at = integerOf(row, 'first'); at < next;) {
       if (signal?.aborted) return;
       const step = this.#step(stream, at);
       const end = Math.min(step.end, next);

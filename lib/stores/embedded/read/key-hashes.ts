@@ -34,7 +34,7 @@ export class KeyHashes {
     if (this.#has(streamId, chunk)) return;
     const reader = new VarintReader(chunk.records);
     const end = chunk.base + chunk.count;
-    for (let at: number = chunk.base; at < end; ) {
+    for (let at: number = chunk.base; at < end;) {
       const name = windowName(streamId, at);
       const hashes = this.#windows.get(name) ?? new Int32Array(WINDOW_MESSAGES);
       this.#windows.set(name, hashes);
@@ -50,7 +50,7 @@ export class KeyHashes {
     { streamId, from, end }: { streamId: StreamId; from: number; end: number },
     hash: number,
   ): number {
-    for (let at = from; at < end; ) {
+    for (let at = from; at < end;) {
       const hashes = this.#windows.get(windowName(streamId, at));
       if (hashes === undefined) return at;
       for (const stop = Math.min(windowEnd(at), end); at < stop; at++) {

@@ -149,7 +149,7 @@ function readPart(path: string, start: number, size: number): Uint8Array {
   const descriptor = openSync(path, 'r');
   try {
     const bytes = new Uint8Array(size);
-    for (let done = 0; done < size; ) {
+    for (let done = 0; done < size;) {
       const read = readSync(descriptor, bytes, done, size - done, start + done);
       if (read === 0) throw new CorruptChunk(`the file is truncated at byte ${start + done}`);
       done += read;

@@ -68,7 +68,7 @@ export class SegmentPacker {
       const start = this.#startOf(segment);
       this.#prepareFolder({ ...segment, first: start });
       const chunks = this.#chunksOf({ ...segment, first: start });
-      for (let first = start; first < segment.end; ) {
+      for (let first = start; first < segment.end;) {
         const piece = this.#writePiece(chunks, { ...segment, first });
         if (piece === undefined) break;
         pieces.push(piece);
@@ -102,7 +102,7 @@ export class SegmentPacker {
   /** Publishes may have used the space since packing began. */
   #write(descriptor: number, bytes: Uint8Array): void {
     if (bytes.length > 0) requireSpace(this.#files.folder, bytes.length);
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       done += writeSync(descriptor, bytes, done, bytes.length - done);
     }
   }
@@ -144,7 +144,7 @@ export class SegmentPacker {
 
   /** Ends early if the segment is dropped. Decodes one chunk at a time, because chunks can expand greatly. */
   *#chunksOf({ stream, first, end }: PieceRange): Generator<SegmentChunk> {
-    for (let next = first; next < end; ) {
+    for (let next = first; next < end;) {
       const batch = this.#readBatch({ stream, first: next, end });
       if (batch.length === 0) return;
       for (const { stored, ref, label } of batch) {

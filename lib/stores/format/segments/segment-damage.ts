@@ -104,7 +104,7 @@ export function rebuildIndex(stored: Uint8Array, { first, end }: OffsetRange): S
         summary: ANYTHING,
       });
   };
-  for (let start: number = SEGMENT_MAGIC.length; start < stored.length && next < end; ) {
+  for (let start: number = SEGMENT_MAGIC.length; start < stored.length && next < end;) {
     const block = blockAt(stored, start, { first: next, end });
     start += block?.size ?? 1;
     if (block === undefined) continue;

@@ -123,7 +123,7 @@ async function fillGroup(subject: Subject): Promise<void> {
   await call('PUT /v1/streams/orders', {});
   await call(`PUT ${GROUP}`, {});
   await publishAll(subject, '/v1/streams/orders', {});
-  for (let settled = 0; settled < size; ) {
+  for (let settled = 0; settled < size;) {
     const { claim, messages } = await call<{ claim: string; messages: { offset: number }[] }>(
       `POST ${GROUP}/receive`,
       { max: BATCH },
