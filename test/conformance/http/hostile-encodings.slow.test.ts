@@ -66,6 +66,19 @@ test('P10: a doubly compressed body is decompressed only once', async ({ api }) 
 const notEncoded = { status: 400, code: 'invalid_request', field: 'Content-Encoding' };
 const tooLarge = { status: 413, code: 'request_too_large', limit: 4 * MIB };
 
+// Node 26 decodes them in one call. Lambda's Node 24 needs a call for each, so it refuses them.
+test('P6 P10: over a thousand zstd frames are stored completely or not at all', async ({ api }) => {
+  await createStream(api);
+  const body = Buffer.concat(Array<Uint8Array>(1_001).fill(of('zstd', 'a')));
+  const headers = { 'content-encoding': 'zstd', 'content-type': 'text/plain' };
+
+  const { status } = await api.call(`POST ${STREAM}/messages`, { body, headers });
+
+  expect([status, await readTexts(api)]).toEqual(
+    status === 200 ? [200, ['a'.repeat(1_001)]] : [400, []],
+  );
+});
+
 test.for([
   ['gzip', 'trailing junk', [of('gzip', 'a'), Buffer.from('junk')], notEncoded],
   ['gzip', 'trailing zeros', [of('gzip', 'a'), zeros(10)], notEncoded],
@@ -84,7 +97,6 @@ test.for([
     [of('zstd', 'a'), of('zstd', 'b').subarray(0, 8)],
     notEncoded,
   ],
-  ['zstd', 'too many parts', Array<Uint8Array>(1_001).fill(of('zstd', '')), notEncoded],
   ['gzip', '256 MiB', [gzipSync(zeros(256 * MIB))], tooLarge],
   ['zstd', '256 MiB', [zstdCompressSync(zeros(256 * MIB))], tooLarge],
   ['gzip', '5 MiB in parts', Array<Uint8Array>(5).fill(gzipSync(zeros(MIB))), tooLarge],

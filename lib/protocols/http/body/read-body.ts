@@ -31,7 +31,7 @@ export interface BodySource {
 /** An oversized body is drained up to this size, or the client would see a connection reset instead of 413. */
 const SENT_BYTES_MAX = 4 * REQUEST_BYTES_MAX;
 
-/** Each zstd frame needs a new decoder, which costs about 0.1 ms. */
+/** On Node 24, each zstd frame needs a new decoder, which costs about 0.1 ms. */
 const FRAMES_MAX = 1_000;
 
 interface Inflated {
@@ -154,7 +154,7 @@ async function receiveStream(
   return Buffer.concat(parts);
 }
 
-/** Decodes all input. zstd stops after one frame and gzip at a zero byte, which would silently drop the rest. */
+/** Decodes all input. A decoder stops at trailing bytes, and on Node 24 after one zstd frame, which would drop the rest. */
 async function inflate(sent: Uint8Array, encoding: string, limit: number): Promise<Uint8Array> {
   const parts: Buffer[] = [];
   let [start, size] = [0, 0];
