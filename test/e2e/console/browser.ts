@@ -56,7 +56,6 @@ export const follow = (scope, name) =>
   scope.getByRole('link', { name, exact: true }).first().click();
 export const press = (scope, name) =>
   scope.getByRole('button', { name, exact: true }).first().click();
-// biome-ignore lint/performance/useDomNodeTextContent: the tests check rendered text.
 export const textOf = (locator) => expect.poll(() => locator.innerText(), PATIENCE);
 
 /** Opens an action's dialog, fills it in and confirms. */
