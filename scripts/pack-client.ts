@@ -10,9 +10,7 @@ import process from 'node:process';
 
 const ROOT = join(import.meta.dirname, '..');
 const [destination = '.', build = join(ROOT, 'build')] = process.argv.slice(2);
-const { version, license, type, engines } = JSON.parse(
-  readFileSync(join(ROOT, 'package.json'), 'utf8'),
-);
+const { version, license, type } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 
 const manifest = {
   name: 'varve-client',
@@ -20,7 +18,8 @@ const manifest = {
   version,
   license,
   type,
-  engines,
+  // Lower than the package's, because the client runs in users' Lambda functions. See the target in build-package.ts.
+  engines: { node: '>=20.19' },
   sideEffects: false,
   types: './client/connect.d.ts',
   exports: { '.': './client/connect.js', './lambda': './client/lambda.js' },

@@ -1,5 +1,7 @@
 /** Renders the client's public declarations as docs/reference/client.md. */
-import ts from 'typescript';
+import { globSync } from 'node:fs';
+import * as ts from 'typescript/ast';
+import { API, SymbolFlags } from 'typescript/sync';
 import { expect, test } from 'vitest';
 
 const ENTRIES = {
@@ -36,21 +38,17 @@ function signature(node) {
 }
 
 function clientPage() {
-  const program = ts.createProgram(
-    [
-      ...['lib/client', 'lib/wire'].flatMap((folder) => ts.sys.readDirectory(folder)),
-      ...Object.values(ENTRIES),
-    ],
-    {
-      noLib: true,
-      noResolve: true,
-      types: [],
-    },
+  using api = new API();
+  const program = api.createProgram(
+    [...globSync('lib/{client,wire}/**/*.ts'), ...Object.values(ENTRIES)],
+    { noLib: true, noResolve: true, types: [] },
   );
-  const checker = program.getTypeChecker();
+  const { checker } = program.getProject();
   const declarationOf = (symbol) =>
-    (symbol?.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol)
-      ?.declarations?.[0];
+    (symbol?.flags & SymbolFlags.Alias
+      ? checker.getAliasedSymbol(symbol)
+      : symbol
+    )?.declarations[0]?.resolve();
 
   function usedBy(node, found = new Set()) {
     if (ts.isBlock(node) || (ts.isClassElement(node) && !isPublic(node))) return found;
@@ -76,7 +74,7 @@ function clientPage() {
   const sections = Object.groupBy(nodes, (node) => {
     if (ts.isFunctionDeclaration(node)) return 'Functions';
     if (OPTIONS.includes(node.name.text)) return 'Options and results';
-    return ts.isClassDeclaration(node) || node.members?.some(ts.isMethodSignature)
+    return ts.isClassDeclaration(node) || node.members?.some(ts.isMethodSignatureDeclaration)
       ? 'Objects'
       : 'Options and results';
   });
@@ -91,7 +89,8 @@ function clientPage() {
     const used = [...usedBy(node)].filter((one) => one !== node).map(link);
     const overloads = checker
       .getSymbolAtLocation(node.name)
-      .declarations.filter((one) => ts.isFunctionDeclaration(one) && !one.body);
+      .declarations.map((handle) => handle.resolve())
+      .filter((one) => ts.isFunctionDeclaration(one) && !one.body);
     const source = (overloads.length > 0 ? overloads : [node])
       .map(signature)
       .join('\n')

@@ -1,6 +1,7 @@
 /** The definitions that the manual and the examples show get no warning, in YAML, TypeScript, curl or a command. */
-import ts from 'typescript';
-import { expect, test } from 'vitest';
+import * as ts from 'typescript/ast';
+import { API, ScriptKind } from 'typescript/sync';
+import { afterAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { apiNames } from '../../lib/client/shared/options.ts';
 import { SECTIONS } from '../../lib/core/policies/definitions.ts';
@@ -17,6 +18,9 @@ interface Source {
 
 /** Stands for a value that a program computes. */
 const COMPUTED = 'computed';
+
+const compiler = new API();
+afterAll(() => compiler.close());
 
 const pages: Source[] = [
   ...filesAtTop(['.md']),
@@ -43,7 +47,7 @@ function inYaml({ text }: Source): Sections[] {
 }
 
 function literalOf(node: ts.Node): unknown {
-  if (ts.isStringLiteralLike(node)) return node.text;
+  if (ts.isStringLiteralLikeNode(node)) return node.text;
   if (ts.isNumericLiteral(node)) return Number(node.text);
   if (ts.isArrayLiteralExpression(node)) return node.elements.map(literalOf);
   if (!ts.isObjectLiteralExpression(node))
@@ -68,9 +72,10 @@ function inTypeScript({ path, text }: Source): Sections[] {
     }
     const fields = ts.isObjectLiteralExpression(node) ? asFields(literalOf(node)) : {};
     if (SECTIONS.some((section) => Array.isArray(fields[section]))) found.push(fields as Sections);
-    ts.forEachChild(node, visit);
+    node.forEachChild(visit);
   };
-  visit(ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true, ts.ScriptKind.TS));
+  using parsed = compiler.createSourceFile(path, text, { scriptKind: ScriptKind.TS });
+  visit(parsed.sourceFile);
   return found;
 }
 

@@ -1,6 +1,7 @@
 /** Type-checks every TypeScript example of the manual, as one program. test/e2e/guides.test.ts runs the complete ones. */
 import { resolve } from 'node:path';
-import ts from 'typescript';
+import { createFileSystemLayer } from 'typescript/fs';
+import { API, formatDiagnostics, ModuleKind } from 'typescript/sync';
 import { expect, test } from 'vitest';
 import { IS_FULL } from '../support/full-run.ts';
 import { filesAtTop, filesBelow, readSource } from '../tidy/source-files.ts';
@@ -63,24 +64,29 @@ test('every TypeScript example compiles', { timeout: 120_000 }, () => {
       [resolve(built.replace('build/', '').replace(/\.js$/, '.ts'))],
     ],
   );
-  const options = {
+  const compilerOptions = {
     strict: true,
     noUncheckedIndexedAccess: true,
     noEmit: true,
     allowImportingTsExtensions: true,
-    module: ts.ModuleKind.NodeNext,
+    module: ModuleKind.NodeNext,
     lib: ['lib.esnext.d.ts'],
     types: ['node'],
     paths: Object.fromEntries(paths),
   };
-  const host = ts.createCompilerHost(options);
-  host.fileExists = (path) => files.has(path) || ts.sys.fileExists(path);
-  host.readFile = (path) => files.get(path) ?? ts.sys.readFile(path);
-  const program = ts.createProgram([...files.keys()], options, host);
+  const rootFiles = [...files.keys()];
+  using api = new API();
+  const [program] = api.createSnapshot({
+    fileSystem: createFileSystemLayer([...files]),
+    createPrograms: [{ rootFiles, compilerOptions }],
+  }).operation.createdPrograms;
 
-  const errors = [...files.keys()].flatMap((path) =>
-    ts.getPreEmitDiagnostics(program, program.getSourceFile(path)),
-  );
+  const errors = [
+    ...program.getProgramDiagnostics(),
+    ...program.getSyntacticDiagnostics(rootFiles),
+    ...program.getSemanticDiagnostics(rootFiles),
+    ...program.getGlobalDiagnostics(),
+  ];
 
-  expect(ts.formatDiagnostics(errors, host)).toBe('');
+  expect(formatDiagnostics(errors, program)).toBe('');
 });
