@@ -1,7 +1,6 @@
 /** Follows docs/audit-log.md in the project `tarball`, which has the package. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { delimiter, dirname, join } from 'node:path';
-import process from 'node:process';
+import { join } from 'node:path';
 import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { expect } from 'vitest';
 import { ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
@@ -21,16 +20,14 @@ function blockOf(at, title: string, language = 'sh'): string {
   return new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'ms').exec(section)[1];
 }
 
-async function copyExample({ sh, env }, project: string, variables: object) {
+async function copyExample(sh, project: string, variables: object) {
   await sh('.', `cp -r tarball/node_modules/varve/examples/audit ${project}`);
-  // The example runs TypeScript directly, which Node 20 cannot.
-  const PATH = [dirname(process.execPath), env.PATH].join(delimiter);
-  return (command: string, more = {}) => sh(project, command, { ...variables, PATH, ...more });
+  return (command: string) => sh(project, command, variables);
 }
 
-export async function followAuditGuide({ at, sh, env, url }) {
+export async function followAuditGuide({ at, sh, url }) {
   const project = 'tarball/audit';
-  const run = await copyExample({ sh, env }, project, { VARVE_URL: url });
+  const run = await copyExample(sh, project, { VARVE_URL: url });
   const follow = (title) => run(blockOf(at, title).replace('http://127.0.0.1:4600', url));
   const query = () => queryDuckDb(blockOf(at, 'SQL', 'sql'), at(project));
   const total = (rows) => rows.reduce((sum, [, events]) => sum + events, 0);
@@ -42,8 +39,7 @@ export async function followAuditGuide({ at, sh, env, url }) {
     Array.from({ length: 2_400 }, (_, index) => 2_399 - index),
   );
 
-  // This one run shows that the command works in Node 20.
-  expect(await run(blockOf(at, 'SQL'), { PATH: env.PATH })).toContain('10000 messages');
+  expect(await follow('SQL')).toContain('10000 messages');
   await follow('SQL');
   const rows = await query();
   expect([rows[0], total(rows)]).toEqual([['audit.tenant-0', 2_400, 600], 10_000]);
@@ -68,7 +64,7 @@ export async function followAuditGuide({ at, sh, env, url }) {
 export async function deployAuditExample({ at, sh, env, emulator }) {
   const project = 'tarball/audit-on-aws';
   const variables = { ...ownerEnvironment(emulator), ...env, ...UNATTENDED };
-  const run = await copyExample({ sh, env }, project, variables);
+  const run = await copyExample(sh, project, variables);
   // The project has these packages already.
   await run(blockOf(at, 'On AWS').replace(/^npm install .*\n/, ''));
   const outputs = JSON.parse(readFileSync(at(project, 'outputs.json'), 'utf8')).audit;

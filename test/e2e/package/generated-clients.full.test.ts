@@ -4,7 +4,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ROUTES } from '../../../lib/protocols/http/app.ts';
 import { startServer } from '../../../lib/testing/start-server.ts';
-import { pythonTool, run } from '../../../scripts/local/tools.ts';
+import { pythonTool, ROOT, run } from '../../../scripts/local/tools.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 type Fields = Record<string, unknown>;
@@ -13,8 +13,9 @@ const GO_GENERATOR = 'github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen@v
 const NPM_PACKAGES = [
   'openapi-typescript@7.13.0',
   'openapi-fetch@0.17.0',
+  // The generator needs the compiler API of version 5. The clone's compiler checks its output.
   'typescript@5.9.3',
-  '@types/node@24.19.4',
+  '@types/node@26.6.13',
 ];
 
 /** The one setting that each program changes, by resource. */
@@ -61,7 +62,8 @@ async function runTypeScript(cwd: string, url: string): Promise<void> {
   writeFileSync(join(cwd, 'package.json'), '{"type": "module"}');
   await run('npm', ['install', '--no-audit', ...NPM_PACKAGES], { cwd });
   await run('npx', ['openapi-typescript', 'openapi.json', '--output', 'api.d.ts'], { cwd });
-  await run('npx', ['tsc', '--strict', '--module', 'nodenext', 'main.mts'], { cwd });
+  const tsc = join(ROOT, 'node_modules/.bin/tsc');
+  await run(tsc, ['--strict', '--module', 'nodenext', '--types', 'node', 'main.mts'], { cwd });
   await run(process.execPath, ['main.mjs', url], { cwd });
 }
 

@@ -112,7 +112,6 @@ test('npm start needs under 350 MB, and serves the console', async () => {
   const { url } = await start('npm start --silent -- --port=0'.split(' '), { ...image, cwd });
 
   expect(await page(url)).toContain('The Varve console');
-  expect(existsSync(join(cwd, 'node_modules/.bin/node'))).toBe(true);
   const { stdout } = await run(['du', '-sk', join(cwd, 'node_modules')]);
   expect(Number.parseInt(stdout, 10) * 1024).toBeLessThan(350e6);
 });

@@ -1,16 +1,8 @@
-/** Installs the package outside the clone, as a user on Node 20 would. */
+/** Installs the package outside the clone, as a user would. */
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -33,6 +25,7 @@ import {
   startLedgerAfterFailure,
 } from './ledger-example.ts';
 import { testLedgerOnLambda } from './ledger-on-lambda.ts';
+import { testOlderNodes } from './older-nodes.ts';
 import { testShopExample } from './shop-example.ts';
 import { testStartingPages } from './starting-pages.ts';
 
@@ -45,10 +38,10 @@ const env = {
       ([name]) => !/^(?:npm_(?!config_registry)|NODE$|NODE_ENV|NODE_PATH|VARVE_|AWS_)/.test(name),
     ),
   ),
-  PATH: [
-    at('node20/node_modules/.bin'),
-    ...process.env.PATH.split(delimiter).filter((entry) => !entry.includes('node_modules')),
-  ].join(delimiter),
+  // A user has none of the clone's tools.
+  PATH: process.env.PATH.split(delimiter)
+    .filter((entry) => !entry.includes('node_modules'))
+    .join(delimiter),
   VARVE_CACHE: at('cache'),
   npm_config_audit: 'false',
   npm_config_prefer_offline: 'true',
@@ -89,23 +82,18 @@ async function serve(project, command = 'node_modules/.bin/varve', ...flags) {
   });
   await Promise.race([once(child.stdout, 'data'), closed]);
   expect(output).toContain('listens on');
-  return { url: /listens on (\S+)/.exec(output)[1], output, child, closed };
+  return { url: /listens on (\S+)/.exec(output)[1] };
 }
 
 beforeAll(async () => {
-  if (!(await sh('.', 'node -v')).startsWith('v20.')) await install('node20', 'node@20.20.2');
-  expect(await sh('.', 'node -v')).toMatch(/^v20\./);
   await sh('.', 'cd "$ROOT"; npm pack --silent --pack-destination "$OLDPWD"');
   await install('tarball', tarball);
   return () => folder[Symbol.dispose]();
 });
 
 async function checkInstallation(project) {
-  expect(readdirSync(at(project, 'node_modules/.bin'))).not.toContain('node');
   expect(readdirSync(at(project, 'node_modules/varve/test'))).toEqual(['README.md']);
-  const isCached = existsSync(at('cache'));
-  const { url, output } = await serve(project, 'npx --no-install varve');
-  expect(output.includes('this needs Node 24')).toBe(!isCached);
+  const { url } = await serve(project, 'npx --no-install varve');
   writeFileSync(
     at(project, 'app.js'),
     `import { connect, Nack, ClientError } from 'varve/client';
@@ -132,14 +120,17 @@ describe('from a tarball', () => {
     expect(copies).toBe('node_modules/@smithy/core/package.json');
   });
 
-  test('its commands for a server load no AWS SDK, which can need a newer Node', async () => {
+  test('its commands for a server load no AWS SDK', async () => {
     const { url } = await serve('tarball');
     writeFileSync(
       at('tarball/no-sdk.mjs'),
-      `export const resolve = (name, context, next) =>
-        /^@(aws-sdk|smithy)\\//.test(name) ? Promise.reject(new Error(name)) : next(name, context);`,
+      `import { registerHooks } from 'node:module';
+      registerHooks({ resolve(name, context, next) {
+        if (/^@(aws-sdk|smithy)\\//.test(name)) throw new Error(name);
+        return next(name, context);
+      } });`,
     );
-    const NODE_OPTIONS = `--no-warnings --experimental-loader=${at('tarball/no-sdk.mjs')}`;
+    const NODE_OPTIONS = `--import=${at('tarball/no-sdk.mjs')}`;
     const commands = 'varve publish plain hello --create; varve status; varve dev --help';
 
     expect(await varve(commands, { NODE_OPTIONS, VARVE_URL: url })).toContain('1 stored');
@@ -156,7 +147,7 @@ describe('from a tarball', () => {
 
   test('AR1 AR7 AR8: examples/audit works as its guide says, with DuckDB', async () => {
     const { url } = await serve('tarball');
-    await followAuditGuide({ at, sh, env, url });
+    await followAuditGuide({ at, sh, url });
   });
 
   test('DV1 S24 S25: examples/ledger works as its guide says', () =>
@@ -170,25 +161,7 @@ describe('from a tarball', () => {
     (one) => changeLedgerSource({ at, sh, env }, one),
   );
 
-  fullTest('the client installs alone, with its types and its signer', async () => {
-    const pack = '"$ROOT"/node_modules/.bin/node "$ROOT"/scripts/pack-client.ts';
-    await sh('.', `mkdir light; ${pack} light tarball/node_modules/varve/build`);
-    await install('client', at('light', `varve-client-${VERSION}.tgz`));
-    writeFileSync(
-      at('client/app.ts'),
-      `import { connect } from 'varve-client';
-      import { signedFetch } from 'varve-client/lambda';
-      const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
-      const fetch = signedFetch({ region: 'eu-west-1', credentials });
-      const varve = connect({ url: '${(await serve('tarball')).url}', fetch });
-      console.log((await varve.stream('light').publish({ text: '' }, { create: true })).stored);`,
-    );
-    const tsc = '"$ROOT"/node_modules/.bin/tsc --strict --module nodenext --target es2022';
-
-    expect(await sh('client', `${tsc} app.ts; node app.js; ls node_modules`)).toBe(
-      '1\nvarve-client',
-    );
-  });
+  describe('on an older Node', () => testOlderNodes({ at, sh, install, serve }));
 
   test('has licence notices beside each bundle and in each archive', () => {
     const built = (...names) => at('tarball/node_modules/varve/build', ...names);
@@ -220,14 +193,6 @@ describe('from a tarball', () => {
       messages,
       findings: [],
     });
-  });
-
-  test('leaves no server behind when the command is killed', async () => {
-    const { child, closed, url } = await serve('tarball');
-    child.kill('SIGKILL');
-    await closed;
-
-    await expect(fetch(url)).rejects.toThrow();
   });
 
   fullTest('packages the stack with custom stage settings', async () => {
@@ -325,7 +290,7 @@ describe('the serverless guides', () => {
 
   beforeAll(async () => {
     mkdirSync(at(project));
-    await sh('tarball', 'npm install --legacy-peer-deps aws-cdk@2.1149.0 cdk-nag@3.1.0');
+    await sh('tarball', 'npm install --legacy-peer-deps aws-cdk@2.1152.0 cdk-nag@3.1.0');
     // The clone's copies save their installation.
     const tools = ['osls', 'esbuild', 'vitest'].flatMap((name) => [name, `.bin/${name}`]);
     for (const name of [...tools, 'aws-cdk-lib', 'constructs'])

@@ -2,7 +2,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { delimiter, dirname } from 'node:path';
 import process from 'node:process';
 import { expect, onTestFinished } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
@@ -30,8 +29,7 @@ async function copyExample({ at, sh, env }, folder) {
   await sh('.', `cp -r tarball/node_modules/varve/examples/ledger ${folder}`);
   await sh(folder, 'mkdir node_modules; ln -s "$ROOT"/node_modules/zod node_modules');
   const url = `http://127.0.0.1:${await freePort(0)}`;
-  // The example runs TypeScript directly, which Node 20 cannot.
-  const variables = { PATH: [dirname(process.execPath), env.PATH].join(delimiter), VARVE_URL: url };
+  const variables = { VARVE_URL: url };
   const options = { cwd: at(folder), env: { ...env, ...variables } };
   return { url, options, run: (command) => sh(folder, command, variables) };
 }

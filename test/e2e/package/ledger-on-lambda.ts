@@ -1,7 +1,5 @@
 /** Follows "On Lambda" in docs/events.md on the emulator. */
 import { readFileSync } from 'node:fs';
-import { delimiter, dirname } from 'node:path';
-import process from 'node:process';
 import { DynamoDBClient, ScanCommand } from '@aws-sdk/client-dynamodb';
 import { expect, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
@@ -20,9 +18,8 @@ const soon = (read) => expect.poll(read, { timeout: 100_000, interval: 500 });
 const entry = (type, cents) => ({ key: 'ada', json: { type, id: `${cents}`, cents } });
 
 export function testLedgerOnLambda({ at, sh, env, emulator }) {
-  const PATH = [dirname(process.execPath), env.PATH].join(delimiter);
   const run = (command) =>
-    sh(PROJECT, command, { ...ownerEnvironment(emulator()), ...env, PATH, ...UNATTENDED });
+    sh(PROJECT, command, { ...ownerEnvironment(emulator()), ...env, ...UNATTENDED });
 
   function steps() {
     const guide = readFileSync(at('tarball/node_modules/varve/docs/events.md'), 'utf8');

@@ -3,7 +3,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { delimiter, dirname } from 'node:path';
 import process from 'node:process';
 import {
   GetFunctionConfigurationCommand,
@@ -65,8 +64,6 @@ async function expectTenantsToTakeTurns(varve, checkout) {
 /** Follows its README in the project `tarball`, which has the package. */
 export function testShopExample({ at, sh, env, emulator }) {
   const example = 'tarball/example';
-  // The example runs TypeScript directly, which Node 20 cannot.
-  const node24 = { PATH: [dirname(process.execPath), env.PATH].join(delimiter) };
   const steps = (address = '') =>
     Array.from(
       readFileSync(at(example, 'README.md'), 'utf8').matchAll(/^```sh\n(.*?)^```/gms),
@@ -75,13 +72,13 @@ export function testShopExample({ at, sh, env, emulator }) {
   beforeAll(() => sh('tarball', 'cp -r node_modules/varve/examples/shop example'));
 
   test('passes its own test', async () => {
-    expect(await sh(example, 'npx vitest run', { ...node24, NO_COLOR: '1' })).toContain('4 passed');
+    expect(await sh(example, 'npx vitest run', { NO_COLOR: '1' })).toContain('4 passed');
   });
 
   fullTest('DV1: runs under varve dev', async () => {
     const VARVE_URL = `http://127.0.0.1:${await freePort(0)}`;
     const [develop, order, fix, redrive] = steps(VARVE_URL);
-    const variables = { ...node24, VARVE_URL };
+    const variables = { VARVE_URL };
     const options = { cwd: at(example), env: { ...env, ...variables }, detached: true };
     const dev = spawn('bash', ['-c', develop.replace(/^npx/m, 'exec npx')], options);
     let printed = '';
@@ -113,7 +110,6 @@ export function testShopExample({ at, sh, env, emulator }) {
       ...ownerEnvironment(emulator()),
       ...env,
       ...flags,
-      ...node24,
       AWS_EC2_METADATA_DISABLED: 'true',
     };
     await sh(example, deploy, account);

@@ -3,7 +3,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { delimiter, dirname } from 'node:path';
 import process from 'node:process';
 import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -30,7 +29,6 @@ const receiptsOf = (varve) =>
 
 /** Each test continues with the files of the one before. `local` describes the running `varve local`. */
 export function testStartingPages({ at, sh, env, local }) {
-  const node24 = { PATH: [dirname(process.execPath), env.PATH].join(delimiter) };
   let terminal = env;
   // Starting npx takes longer than most of these commands.
   const run = (command) =>
@@ -139,7 +137,6 @@ export function testStartingPages({ at, sh, env, local }) {
     terminal = { ...env, VARVE_URL: `http://127.0.0.1:${await freePort(0)}` };
     const varve = connect({ url: terminal.VARVE_URL });
     await followQuickStart(varve);
-    terminal = { ...terminal, ...node24 };
     await followPublishing(varve);
     await followHandling();
   });
@@ -148,7 +145,7 @@ export function testStartingPages({ at, sh, env, local }) {
     connect({ url: JSON.parse(await run('npx varve status --stage shop --json')).url });
 
   test('MO1: CDK deploys the same files, and a failed order is repaired there', async () => {
-    terminal = { ...ownerEnvironment(local().emulator), ...env, ...node24, ...UNATTENDED };
+    terminal = { ...ownerEnvironment(local().emulator), ...env, ...UNATTENDED };
     const blocks = follow('docs/deploying.md');
     const [deploy, publish, read, inspect, retry] = blocks('sh');
     const [before, logged, after] = blocks('text');

@@ -3,7 +3,7 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { delimiter, dirname, join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -15,7 +15,7 @@ import { range } from '../../support/read/read-steps.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-const RUNTIMES = { workerd: '1.20261211.1', deno: '2.9.6', bun: '1.5.0', jest: '30.5.2' };
+const RUNTIMES = { workerd: '1.20270101.1', deno: '2.9.10', bun: '1.5.0', jest: '30.5.2' };
 
 const EXPECTED = {
   read: range(0, 100),
@@ -33,7 +33,7 @@ async function run(command, args, cwd = project) {
   );
   const env = {
     ...Object.fromEntries(inherited),
-    PATH: [at('node_modules/.bin'), dirname(process.execPath), process.env.PATH].join(delimiter),
+    PATH: [at('node_modules/.bin'), process.env.PATH].join(delimiter),
     DENO_DIR: at('deno-cache'),
     DENO_NO_UPDATE_CHECK: '1',
     DO_NOT_TRACK: '1',
