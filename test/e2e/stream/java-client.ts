@@ -11,7 +11,13 @@ const cwd = join(import.meta.dirname, 'java');
 /** Resolves with the lines of output, and passes each piece of it to `onOutput` before. */
 export async function runJava(args: readonly unknown[], onOutput = (_: string) => {}) {
   const jars = temporaryPath('jars');
-  const copy = ['-B', '-q', 'dependency:copy-dependencies', `-DoutputDirectory=${jars}`];
+  const copy = [
+    '-B',
+    '-q',
+    'validate',
+    'dependency:copy-dependencies',
+    `-DoutputDirectory=${jars}`,
+  ];
   await run('mvn', copy, { cwd });
   const running = run('java', ['-cp', `${jars}/*`, 'Clients.java', ...args.map(String)], { cwd });
   onTestFinished(() => void running.child.kill('SIGKILL'));

@@ -1,10 +1,6 @@
+import module java.base;
 import com.rabbitmq.stream.*;
 import com.rabbitmq.stream.compression.Compression;
-import java.time.Duration;
-import java.util.*;
-import java.util.concurrent.*;
-import java.util.concurrent.atomic.*;
-import java.util.function.BooleanSupplier;
 
 /** Runs one scenario through the balancer at the given port, and prints what it saw. */
 public class Clients {
