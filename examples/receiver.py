@@ -32,7 +32,7 @@ def respond(request: Json) -> tuple[str, Json]:
     try:
         # This checks the signature over the original bytes, and the age of the call.
         batch = WEBHOOK.verify(request["wsgi.input"].read(size), headers)
-    except (WebhookVerificationError, ValueError):
+    except WebhookVerificationError, ValueError:
         return "401 Unauthorized", {}
     # Only the id of a raw call has a hyphen. After a 503, messages wait and use no attempt.
     if "-" in headers["webhook-id"] or "messages" not in batch:

@@ -5,7 +5,7 @@ Parameters:
 
 Globals:
   Function:
-    Runtime: python3.13
+    Runtime: python3.14
     CodeUri: src
     # Below the target's timeout, which is 30 s by default.
     Timeout: 20

@@ -1,12 +1,9 @@
 """Divides items among requests that have a limit on their number and on their size."""
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
-
-Item = TypeVar("Item")
 
 
-def batches(
+def batches[Item](
     items: Iterable[Item], count_max: int, bytes_max: int, size_of: Callable[[Item], int]
 ) -> Iterator[list[Item]]:
     """Keeps the order. An item above bytes_max is a batch of its own."""

@@ -24,7 +24,7 @@ import { testAwsFunctions } from './aws-functions.ts';
 /** The guide has the code of these, and links to the others. */
 const SHOWN = ['producer.py', 'consumer.py'];
 const PROGRAMS = [...SHOWN, 'worker.py', 'receiver.py', 'test_retention_and_delays.py'];
-const PACKAGES = ['ruff==0.17.8', 'botocore==1.43.106', 'standardwebhooks==1.4.2'];
+const PACKAGES = ['ruff==0.17.9', 'botocore==1.45.15', 'standardwebhooks==1.4.2'];
 const EVENTUALLY = { timeout: 60_000 };
 const SIGNING = { ...AWS, VARVE_SIGN: 'lambda' };
 
@@ -82,7 +82,7 @@ test('the programs pass ruff and mypy', async () => {
     '--no-cache',
     '--config=src=[".", "aws/src"]',
     '--line-length=120',
-    '--target-version=py310',
+    '--target-version=py314',
   ];
 
   await check('ruff', 'check', '--extend-select=E,F,B,I,UP,BLE', ...ruff);
