@@ -21,9 +21,19 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { shellWord } from '../../lib/core/quote.ts';
 import { pythonTool } from './tools.ts';
 
-const VERSION = '1.5.33';
-/** For SAM templates. boto3 matches the emulator's botocore, or pip would try each newer release first. */
-const EXTRAS = ['aws-sam-translator==1.115.0', 'boto3==1.43.106'];
+const VERSION = '1.6.4';
+/** For SAM templates. It asks for pydantic 2.13, which has no wheel for Python 3.15. */
+const BARE = ['aws-sam-translator==1.118.0'];
+/** What the translator imports. boto3 matches the emulator's botocore, or pip would try each newer release first. */
+const EXTRAS = ['boto3==1.44.19', 'jsonschema==4.26.0', 'pydantic==2.14.4'];
+/**
+ * osls and CDK give their buckets a policy that denies requests without TLS. On AWS every request has it, so the
+ * emulator's plain HTTP must count as TLS too.
+ */
+const MAIN = `from ministack import app
+pin = app.pin_request_origin
+app.pin_request_origin = lambda address, is_secure: pin(address, True)
+app.main()`;
 /** It starts in about a second; a busy machine may take ten times as long. */
 const START_MS_MAX = 30_000;
 const STOP_MS_MAX = 8_000;
@@ -64,7 +74,8 @@ export interface Emulator {
 /** Returns the path of its program. */
 export function installEmulator(signal?: AbortSignal): Promise<string> {
   const venv = process.env['MINISTACK_VENV'];
-  return pythonTool({ name: 'ministack', version: VERSION, extras: EXTRAS, venv, signal });
+  const packages = { extras: EXTRAS, bare: BARE };
+  return pythonTool({ name: 'ministack', version: VERSION, ...packages, venv, signal });
 }
 
 export async function startEmulator({
@@ -76,7 +87,7 @@ export async function startEmulator({
   onLog,
 }: EmulatorOptions = {}): Promise<Emulator> {
   const program = await installEmulator(signal);
-  const command = launcher ? join(dirname(program), 'python') : program;
+  const python = join(dirname(program), 'python');
   const port = await freePort(wanted);
   const folder = mkdtempSync(join(tmpdir(), 'varve-emulator-'));
   const logFile = join(folder, 'functions.log');
@@ -86,7 +97,7 @@ export async function startEmulator({
   // The emulator's own worker calls url.parse, which would warn at every cold start.
   const nodeOptions = `--disable-warning=DEP0169 --import=${PROMPT_LOG} --import=${forwardLog}`;
   const wrapperFolder = writeNodeWrapper(folder, node, nodeOptions);
-  const child = spawn(command, launcher ? [launcher] : [], {
+  const child = spawn(python, launcher ? [launcher] : ['-P', '-c', MAIN], {
     stdio: ['ignore', 'ignore', 'inherit'],
     env: {
       // Functions run on the first `node` in PATH.

@@ -33,6 +33,8 @@ export interface PythonTool {
   readonly version: string;
   /** Further requirements, as pip takes them. */
   readonly extras?: readonly string[];
+  /** Installed without their own requirements, which `extras` replaces. */
+  readonly bare?: readonly string[];
   /** A virtual environment to use instead of a cached one. It is never deleted. */
   readonly venv?: string | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -40,30 +42,33 @@ export interface PythonTool {
 
 /** Returns the path of the tool's program. */
 export async function pythonTool(tool: PythonTool): Promise<string> {
-  const { name, version, extras = [], venv, signal } = tool;
+  const { name, version, extras = [], bare = [], venv, signal } = tool;
   if (process.platform === 'win32') throw new Error(`Varve cannot run ${name} on Windows; use WSL`);
   const folder = venv || join(CACHE, `${name}-${version}`);
   const program = join(folder, 'bin', name);
   const complete = join(folder, `complete-${version}`);
+  const wanted = [...extras, ...bare].join();
   const installed = existsSync(complete) ? readFileSync(complete, 'utf8') : undefined;
-  if (venv ? existsSync(program) : installed === extras.join()) return program;
+  if (venv ? existsSync(program) : installed === wanted) return program;
 
   // An interrupted installation may have left files.
   if (!venv && installed === undefined) rmSync(folder, { recursive: true, force: true });
   process.stderr.write(`installing ${name} ${version} into ${folder} ...\n`);
   try {
-    const versionCheck = 'import sys; sys.exit(sys.version if sys.version_info < (3, 10) else 0)';
+    const versionCheck = 'import sys; sys.exit(sys.version if sys.version_info < (3, 14) else 0)';
     await run('python3', ['-c', versionCheck], { signal });
     if (installed === undefined) await run('python3', ['-m', 'venv', folder], { signal });
   } catch (cause) {
     signal?.throwIfAborted();
     throw new Error(
-      `${name} needs Python 3.10 or newer on PATH as python3, with the venv module (on Debian: apt install python3-venv)`,
+      `${name} needs Python 3.14 or newer on PATH as python3, with the venv module (on Debian: apt install python3-venv)`,
       { cause },
     );
   }
-  const install = ['install', '--quiet', '--disable-pip-version-check', `${name}==${version}`];
-  await run(join(folder, 'bin', 'pip'), [...install, ...extras], { signal });
-  writeFileSync(complete, extras.join());
+  const install = ['install', '--quiet', '--disable-pip-version-check'];
+  const pip = join(folder, 'bin', 'pip');
+  await run(pip, [...install, `${name}==${version}`, ...extras], { signal });
+  if (bare.length > 0) await run(pip, [...install, '--no-deps', ...bare], { signal });
+  writeFileSync(complete, wanted);
   return program;
 }

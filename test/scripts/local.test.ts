@@ -32,7 +32,7 @@ test('no Python', async () => {
   using empty = temporaryFolder();
 
   expect(await local(0, { PATH: empty.path, MINISTACK_VENV: empty.path })).toEqual(
-    failure(/needs Python 3.10 or newer/),
+    failure(/needs Python 3.14 or newer/),
   );
 });
 

@@ -32,7 +32,7 @@ import { functionUrlOn, stageOfRun } from './stage.ts';
 /** Stage settings become constant conditions (W1028, W8003), and osls adds redundant DependsOn (W3005). */
 const IGNORED = ['W1028', 'W3005', 'W8003'];
 const REGIONS = IS_FULL ? ['us-east-1', 'eu-west-1'] : ['eu-west-1'];
-const cfnLint = await pythonTool({ name: 'cfn-lint', version: '1.64.0' });
+const cfnLint = await pythonTool({ name: 'cfn-lint', version: '1.65.0' });
 
 /** Packages the stage and returns its template. Throws if cfn-lint reports anything. */
 async function lintedTemplate(...flags: string[]) {

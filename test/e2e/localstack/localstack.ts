@@ -16,8 +16,8 @@ import { startEmulator } from '../../../scripts/local/emulator.ts';
 import { ROOT, run } from '../../../scripts/local/tools.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-/** The last release that starts without an account. */
-const VERSION = '4.14.0';
+/** The last release of the open-source package, which starts without an account. */
+const VERSION = '2026.3.0';
 /** Each pin prevents a crash at start. */
 const PACKAGES = [
   `localstack-core[runtime]==${VERSION}`,

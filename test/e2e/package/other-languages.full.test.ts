@@ -23,7 +23,7 @@ async function sh(command: string, env: object, cwd = join(ROOT, 'examples')) {
 }
 
 async function pythonWithBotocore(folder: string): Promise<string> {
-  await sh('python3 -m venv venv; venv/bin/pip install -q botocore==1.43.106', {}, folder);
+  await sh('python3 -m venv venv; venv/bin/pip install -q botocore==1.45.15', {}, folder);
   return join(folder, 'venv/bin/python');
 }
 

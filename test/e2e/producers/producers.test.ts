@@ -32,8 +32,8 @@ test('Python requests and the CloudEvents SDK', async () => {
   await run(path('venv/bin/pip'), [
     'install',
     '--quiet',
-    'requests==2.32.5',
-    'cloudevents==1.12.0',
+    'requests==2.34.2',
+    'cloudevents==1.13.0',
   ]);
   await run(path('venv/bin/python'), [
     '-c',

@@ -8,7 +8,7 @@ import { callerOf, callOf, endpoint, NEVER } from '../../support/push/calls.ts';
 import { projectionServer, pushDeposits } from '../../support/push/projection.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-const PACKAGES = ['aws-lambda-powertools==3.42.1', 'pydantic==2.14.4'];
+const PACKAGES = ['aws-lambda-powertools==3.42.3', 'pydantic==2.14.4'];
 const folder = temporaryFolder();
 const python = join(folder.path, 'bin/python');
 

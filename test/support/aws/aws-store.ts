@@ -4,15 +4,10 @@
  */
 import { randomUUID } from 'node:crypto';
 import process from 'node:process';
-import {
-  DeleteTableCommand,
-  DynamoDBClient,
-  UpdateTimeToLiveCommand,
-} from '@aws-sdk/client-dynamodb';
+import { DeleteTableCommand, DynamoDBClient } from '@aws-sdk/client-dynamodb';
 import { CreateBucketCommand, DeleteBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { type Aws, type AwsOptions, createAws } from '../../../lib/stores/aws/sdk/create-aws.ts';
 import { createTable } from '../../../lib/stores/aws/sdk/store-resources.ts';
-import { TTL_ATTRIBUTE } from '../../../lib/stores/aws/shared/table-key.ts';
 import { createPrometheusMeter } from '../../../lib/system/prometheus-meter.ts';
 import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { createSystemRandom } from '../../../lib/system/system-random.ts';
@@ -43,14 +38,14 @@ export async function createAwsStore(): Promise<AwsStore> {
   const settings = { region: TEST_REGION, endpoint, credentials: TEST_CREDENTIALS };
   const dynamodb = new DynamoDBClient({ ...settings, endpoint: dynamodbEndpoint });
   const s3 = new S3Client({ ...settings, forcePathStyle: true });
-  await createTable(dynamodb, name);
   // Once a minute, the emulator deletes expired items by the real time, which is ahead of a test's manual clock.
-  const expiry = new UpdateTimeToLiveCommand({
-    TableName: name,
-    TimeToLiveSpecification: { AttributeName: TTL_ATTRIBUTE, Enabled: false },
-  });
-  // A store without time-to-live refuses this, and deletes nothing.
-  await dynamodb.send(expiry).catch(() => {});
+  // Like AWS, it refuses to disable a time to live within an hour, so the table never gets one.
+  dynamodb.middlewareStack.add((next, { commandName }) =>
+    commandName === 'UpdateTimeToLiveCommand'
+      ? async () => ({ output: { $metadata: {} }, response: {} })
+      : next,
+  );
+  await createTable(dynamodb, name);
   await s3.send(new CreateBucketCommand({ Bucket: name }));
 
   const open: Aws[] = [];
