@@ -57,7 +57,7 @@ jobs:
           echo /opt/tools/bin >>"$GITHUB_PATH"
       - name: Install Java for the stream client
         if: env.VARVE_TEST_FULL
-        run: micromamba install -y -q -p /opt/tools -c conda-forge openjdk=25 maven
+        run: micromamba install -y -q -p /opt/tools -c conda-forge openjdk=25 maven=3.10
       - run: bash .ci/run ${{ matrix.lane }}
         env:
           VARVE_COPY_REPORTS: reports

@@ -61,7 +61,7 @@ export async function pythonTool(tool: PythonTool): Promise<string> {
   } catch (cause) {
     signal?.throwIfAborted();
     throw new Error(
-      `${name} needs Python 3.14 or newer on PATH as python3, with the venv module (on Debian: apt install python3-venv)`,
+      `${name} needs Python 3.14 or newer on PATH as python3, with the venv module`,
       { cause },
     );
   }

@@ -113,7 +113,7 @@ function addLocal(program: Command, context: Context): void {
       'after',
       `
 Deploys the functions to an AWS emulator, and serves them on 127.0.0.1 until Ctrl-C. You can deploy
-your own functions to the same emulator. It needs Python 3.15 or newer, and keeps its data in memory.
+your own functions to the same emulator. It needs Python 3.14 or newer, and keeps its data in memory.
 With AWS_ENDPOINT_URL it uses that running emulator instead of starting one.`,
     )
     .addHelpText('after', examples('local', 'local --port 4700 --emulator-port 4766'))

@@ -29,12 +29,7 @@ function recipe(language) {
 
 test('Python requests and the CloudEvents SDK', async () => {
   await run('python3', ['-m', 'venv', path('venv')]);
-  await run(path('venv/bin/pip'), [
-    'install',
-    '--quiet',
-    'requests==2.34.2',
-    'cloudevents==1.13.0',
-  ]);
+  await run(path('venv/bin/pip'), ['install', '--quiet', 'requests==2.34.2', 'cloudevents==2.2.0']);
   await run(path('venv/bin/python'), [
     '-c',
     `${recipe('python')}
