@@ -1,4 +1,5 @@
 import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Context } from '../../lib/cli/shared/context.ts';
 
@@ -13,5 +14,5 @@ test('O23: a command that keeps running warns of each restore', async () => {
   const { client } = new Context({ stderr, env: { VARVE_URL: 'http://127.0.0.1:1' } }, {});
   for (const _ of messages) await client.stream('s').describe();
 
-  expect(String(stderr.read())).toBe(messages.map((one) => `varve: warning: ${one}\n`).join(''));
+  expect(await text(stderr.end())).toBe(messages.map((one) => `varve: warning: ${one}\n`).join(''));
 });

@@ -30,9 +30,10 @@ async function writeMixed(_signal, write) {
 }
 
 test('LR3: small and large events are sent as chunks, in order', async () => {
-  expect(await served(writeMixed)).toBe(
-    `3\r\nabc\r\n4e20\r\n${LARGE}\r\n1a\r\n${'d'.repeat(24)}ä\r\n0\r\n\r\n`,
-  );
+  // Node decides where a chunk ends.
+  const [, ...chunks] = `\r\n${await served(writeMixed)}`.split(/\r\n[0-9a-f]+\r\n/);
+
+  expect(chunks.join('')).toBe(`abc${LARGE}${'d'.repeat(24)}ä\r\n`);
 });
 
 test('LR3: an HTTP/1.0 client gets the events without chunk framing', async () => {

@@ -14,7 +14,9 @@ export async function writeLive(outgoing: ServerResponse, body: LiveBody): Promi
   outgoing.flushHeaders();
   keepOpenWhileQuiet(outgoing);
   try {
-    await writeLivePieces(outgoing, body, (event) => writeEvent(outgoing, event));
+    await writeLivePieces(outgoing, body, (event) =>
+      writeAll(outgoing, event) ? undefined : drained(outgoing),
+    );
     outgoing.end();
   } catch {
     outgoing.destroy();
@@ -27,18 +29,6 @@ function keepOpenWhileQuiet(outgoing: ServerResponse): void {
   outgoing.on('timeout', () => {
     if (outgoing.writableLength > 0) outgoing.destroy();
   });
-}
-
-/**
- * Frames a small event as one HTTP chunk and writes it to the socket at once. `outgoing.write` would queue four
- * writes for the next tick, which costs as much as the system call.
- */
-function writeEvent(outgoing: ServerResponse, event: EventBytes): Promise<void> | undefined {
-  const { socket, chunkedEncoding } = outgoing;
-  if (typeof event !== 'string' || event === '' || socket === null || !chunkedEncoding)
-    return writeAll(outgoing, event) ? undefined : drained(outgoing);
-  const chunk = `${event.length.toString(16)}\r\n${event}\r\n`;
-  return socket.write(chunk, 'latin1') ? undefined : drained(socket);
 }
 
 export function toPieces(event: EventBytes): readonly Uint8Array[] {
