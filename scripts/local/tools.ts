@@ -60,10 +60,9 @@ export async function pythonTool(tool: PythonTool): Promise<string> {
     if (installed === undefined) await run('python3', ['-m', 'venv', folder], { signal });
   } catch (cause) {
     signal?.throwIfAborted();
-    throw new Error(
-      `${name} needs Python 3.14 or newer on PATH as python3, with the venv module`,
-      { cause },
-    );
+    throw new Error(`${name} needs Python 3.14 or newer on PATH as python3, with the venv module`, {
+      cause,
+    });
   }
   const install = ['install', '--quiet', '--disable-pip-version-check'];
   const pip = join(folder, 'bin', 'pip');
