@@ -1,9 +1,9 @@
-/** Importing this ends the process on an older Node, which would otherwise fail at some missing feature. */
-const NODE_MAJOR_MIN = 26;
+/** Importing this ends the process on an older Node. Early releases of Node 26 accept a truncated zstd body. */
+const NODE_MIN = '26.15';
 
-if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR_MIN) {
+if (process.versions.node.localeCompare(NODE_MIN, 'en', { numeric: true }) < 0) {
   process.stderr.write(
-    `varve: Node ${NODE_MAJOR_MIN} or newer is needed, but this is ${process.version}\n`,
+    `varve: Node ${NODE_MIN} or newer is needed, but this is ${process.version}\n`,
   );
   process.exit(1);
 }

@@ -39,13 +39,13 @@ test('an interrupted installation ends only after npm has cleaned up', async () 
 });
 
 test.for(['scripts/bootstrap.mjs', 'bin/varve.js'])('%s refuses an older Node', (program) => {
-  const older = "Object.defineProperty(process.versions, 'node', { value: '24.21.0' })";
+  const older = "Object.defineProperty(process.versions, 'node', { value: '26.9.0' })";
 
   const run = spawnSync(process.execPath, [`--import=data:text/javascript,${older}`, program], {
     encoding: 'utf8',
   });
 
-  expect(run.stderr).toMatch(/^varve: Node 26 or newer is needed/);
+  expect(run.stderr).toMatch(/^varve: Node 26.15 or newer is needed/);
   expect(run.status).toBe(1);
 });
 

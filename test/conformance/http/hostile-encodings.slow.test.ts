@@ -97,6 +97,12 @@ test.for([
     [of('zstd', 'a'), of('zstd', 'b').subarray(0, 8)],
     notEncoded,
   ],
+  [
+    'zstd',
+    'a second part that ends within its first bytes',
+    [of('zstd', 'a'), of('zstd', 'b').subarray(0, 3)],
+    notEncoded,
+  ],
   ['gzip', '256 MiB', [gzipSync(zeros(256 * MIB))], tooLarge],
   ['zstd', '256 MiB', [zstdCompressSync(zeros(256 * MIB))], tooLarge],
   ['gzip', '5 MiB in parts', Array<Uint8Array>(5).fill(gzipSync(zeros(MIB))), tooLarge],

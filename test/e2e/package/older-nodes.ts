@@ -102,7 +102,7 @@ export function testOlderNodes({ at, sh, install, serve }: Installation): void {
     const command = `"$${program}" node_modules/.bin/varve --version 2>&1 >/dev/null || echo $?`;
 
     expect(await sh('tarball', command, programs)).toBe(
-      `varve: Node 26 or newer is needed, but this is ${version}\n1`,
+      `varve: Node 26.15 or newer is needed, but this is ${version}\n1`,
     );
   });
 }

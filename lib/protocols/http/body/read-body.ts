@@ -44,7 +44,7 @@ const INFLATE: {
   readonly [encoding: string]: (body: Uint8Array, options: object) => Promise<unknown>;
 } = {
   gzip: promisify(gunzip),
-  zstd: promisify(zstdDecompress),
+  zstd: inflateZstd,
   // HTTP specifies the zlib format, but some clients omit its header.
   deflate: (body, options) =>
     promisify(hasZlibHeader(body) ? inflateZlib : inflateRaw)(body, options),
@@ -180,6 +180,18 @@ async function inflateNext(rest: Uint8Array, encoding: string, limit: number): P
   } catch (cause) {
     if (cause instanceof RangeError) throw tooLarge(limit, limit + 1);
     throw notEncoded(`the body is not valid ${encoding}`, cause);
+  }
+}
+
+/** Node 26 counts a last frame that ends within its first bytes as read, so only a strict call can confirm the end. */
+async function inflateZstd(body: Uint8Array, options: object): Promise<unknown> {
+  const decode: (body: Uint8Array, options: object) => Promise<unknown> = promisify(zstdDecompress);
+  try {
+    return await decode(body, { ...options, rejectGarbageAfterEnd: true });
+  } catch (error) {
+    const first = (await decode(body, options)) as Inflated;
+    if (first.engine.bytesWritten === body.length) throw error;
+    return first;
   }
 }
 
