@@ -28,7 +28,8 @@ import { openShell, type Shell } from './operator-shell.ts';
 const guide = (title: string): string => guideBlock('docs/restore.md', title);
 const REPAIR = guide('repair');
 const NAMED_REPAIR = `${REPAIR} --replaces "$SOURCE"`;
-const POINT_IS_NOW = 'RESTORE_POINT=$(date -u +%Y-%m-%dT%H:%M:%SZ)';
+/** The point has whole seconds, and must follow the last write. */
+const POINT_IS_NOW = 'sleep 1; RESTORE_POINT=$(date -u +%Y-%m-%dT%H:%M:%SZ)';
 /** Leaves ten seconds of the wait. */
 const IDLE_MS = 590_000;
 
@@ -84,7 +85,16 @@ function writeStages(servingTable: string): void {
 async function createStage(stage: string): Promise<void> {
   writeStages('');
   await succeed(`STAGE=${stage}`, guide('deploy'));
+  // The emulator's CloudFormation ignores this property of the template's table.
+  await setRecovery(`varve-${stage}`, true);
   await maintain();
+}
+
+async function setRecovery(TableName: string, PointInTimeRecoveryEnabled: boolean): Promise<void> {
+  await dynamodb.updateContinuousBackups({
+    TableName,
+    PointInTimeRecoverySpecification: { PointInTimeRecoveryEnabled },
+  });
 }
 
 async function maintain(): Promise<void> {
@@ -172,9 +182,9 @@ async function expectRefusal(script: string, fix: string): Promise<void> {
 
 test('FD15 FD16: a restore stops at a wrong bucket and at a table that was never upgraded, and then loses nothing', async () => {
   await publish(5);
-  await succeed(guide('find'), guide('stop'), POINT_IS_NOW);
+  await succeed(guide('find'), guide('stop'));
   await setLayout('varve-prod', 10);
-  await succeed(guide('restore'), guide('protect'));
+  await succeed(POINT_IS_NOW, guide('restore'), guide('protect'));
   await deleteChunks();
 
   await s3.createBucket({ Bucket: 'another-stage' });
@@ -200,7 +210,9 @@ test('FD15 FD16: a restore stops at a wrong bucket and at a table that was never
 test('FD13 FD18: a drill leaves the bucket, the list of tables and the stage as they were', async () => {
   await publish(20);
   await maintain();
-  await succeed(guide('find'));
+  await succeed(guide('find'), 'sleep 1');
+  // A drill gets the table of five minutes ago, or of the second in which its recovery began.
+  for (const isEnabled of [false, true]) await setRecovery(await variable('SOURCE'), isEnabled);
   const bucket = await variable('BUCKET');
   const state = async () => [await versionsIn(bucket), (await dynamodb.listTables({})).TableNames];
   const before = await state();
