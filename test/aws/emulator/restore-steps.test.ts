@@ -93,7 +93,11 @@ test('FD10 FD11 FD12: a restore loses nothing to failing requests, its downtime 
   await ok(original, `POST ${STREAM}/messages`, {
     messages: [{ text: delayed, delay_ms: HOUR_MS }],
   });
-  // The emulator restores the present, so the copy is made at the restore point.
+  // The restore point is on the manual clock. A table whose recovery has just begun is restored as it is now.
+  await dynamodb.updateContinuousBackups({
+    TableName: table,
+    PointInTimeRecoverySpecification: { PointInTimeRecoveryEnabled: true },
+  });
   await dynamodb.restoreTableToPointInTime({
     SourceTableName: table,
     TargetTableName: restored,
