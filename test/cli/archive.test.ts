@@ -77,6 +77,7 @@ test('AR1: the name of a super stream selects its partitions, also for an erasur
     new Set(['clicks-0', 'clicks-1']),
   );
   await clicks.delete();
+  expect(await archive('clicks')).toMatchObject(fails('has vanished'));
   expect(await varve('--erase', 'clicks', '--yes')).toMatchObject(PASSES);
   expect(await letters()).toBe('');
 });
@@ -387,6 +388,7 @@ test('AR8: --erase removes every stream that had a name, once that is deleted', 
 test('AR8: a run that is under way cannot bring an erased message back', async () => {
   const { client, fill, runWith, varve, letters } = await archiveSteps();
   await fill('s', 'X');
+  await client.stream('other').declare();
   const pause = pauseBeforeFiles();
   const slow = runWith(pause.around);
   await pause.reached;
@@ -396,6 +398,36 @@ test('AR8: a run that is under way cannot bring an erased message back', async (
   expect(await slow).toMatchObject({ problems: [] });
   expect(await letters()).toBe('');
   expect(await varve('--verify')).toMatchObject(PASSES);
+});
+
+test('AR10: --erase refuses another service, even one with streams of the same names', async () => {
+  const own = await archiveSteps();
+  await own.fill('s', 'a');
+  await own.fill('s2', 'b');
+  await own.archive();
+  const other = await archiveSteps(own.destination);
+  const refusal = fails("lists none of the archive's streams; check --url or --stage");
+  expect(await other.varve('--erase', 's', '--yes')).toMatchObject(refusal);
+  await other.fill('s2', 'X');
+  expect(await other.varve('--erase', 's', '--yes')).toMatchObject(refusal);
+  expect(await own.letters()).toBe('ab');
+
+  await own.client.stream('s').delete();
+  expect(await own.varve('--erase', 's', '--yes')).toMatchObject(PASSES);
+  expect(await own.letters()).toBe('b');
+});
+
+test("AR10: an archive's last stream is erased once a run has recorded its deletion", async () => {
+  const { client, fill, archive, varve, letters } = await archiveSteps();
+  await fill('s', 'a');
+  await archive();
+  await client.stream('s').delete();
+  expect(await varve('--erase', 's', '--yes')).toMatchObject(fails('first run the archive'));
+  expect(await letters()).toBe('a');
+
+  await archive();
+  expect(await varve('--erase', 's', '--yes')).toMatchObject(PASSES);
+  expect(await letters()).toBe('');
 });
 
 test('AR9: a function stops before its deadline, and next begins with the streams that it left', {
