@@ -7,7 +7,7 @@ import type { StoreDependencies } from '../../ports/store-ports.ts';
 import { createAwsContext } from './create-context.ts';
 import { createAwsAudit } from './maintenance/audit-store.ts';
 import type { AwsLocation } from './open-aws.ts';
-import { admitChange, admitReading, adoptBucket } from './restore/admit-audit.ts';
+import { admitChange, admitReading, adoptBucket, requireOwnBucket } from './restore/admit-audit.ts';
 import { repairTable } from './restore/repair-table.ts';
 import type { TableSurvey } from './restore/survey-table.ts';
 import { plainTableName } from './restore/table-standing.ts';
@@ -86,6 +86,8 @@ export function openAwsAudit(
       // First, so that the original deletes nothing while its objects come back.
       const taken = await takeOver(own, request);
       yield* taken.reports;
+      if (undeleteSinceMs !== undefined && !taken.isOwner)
+        await requireOwnBucket(own, '--restore-point');
       async function* prepare(survey: TableSurvey): AsyncGenerator<string> {
         yield* await adoptBucket(own);
         await adoptName(own, taken);
@@ -105,6 +107,7 @@ export function openAwsAudit(
       if (finding) return watcher.found(finding);
       const mismatch = await admitReading(own, watcher.skipped !== undefined);
       if (mismatch) warn(mismatch);
+      if (watcher.skipped) await requireOwnBucket(own, '--skip-damaged');
       const warning = await deletionWarning(own);
       if (warning) warn(warning);
       await readLayout(table, clock);

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { errorOf, failureOf } from '../../../lib/stores/aws/sdk/aws-error.ts';
+import { createUndelete } from '../../../lib/stores/aws/sdk/undelete-objects.ts';
 import { tailKey } from '../../../lib/stores/aws/shared/table-key.ts';
 import { LAYOUT_KEY, RECHECK_MS } from '../../../lib/stores/aws/shared/table-layout.ts';
 import { decodeTail } from '../../../lib/stores/aws/streams/tail-item.ts';
@@ -9,6 +10,7 @@ import { START_MS } from '../../support/api.ts';
 import { Account, HOUR_MS, NEVER } from './account.ts';
 
 vi.mock('../../../lib/stores/aws/sdk/create-aws.ts');
+vi.mock('../../../lib/stores/aws/sdk/undelete-objects.ts');
 
 const SERVES = 'serves';
 const MISMATCH = 'table table1 belongs to the bucket bucket1, not bucket2; check --bucket';
@@ -442,6 +444,42 @@ test('FD25: a takeover without a repair needs the objects', async () => {
   const { takeOver } = account.openAudit(copy, 'bucket2', { replaces: ['table1'] });
   await expect(takeOver()).rejects.toThrow('bucket2 lacks the object');
   expect(account.contents(copy, 'bucket2')).toEqual(before);
+});
+
+test('FD52: a drill accepts no loss in the bucket of its original, until it takes over', async () => {
+  const drill = await account.copyOf(account.stages[0]);
+  await account.repair(drill, 'bucket1');
+  await loseObjects();
+  const before = account.contents(drill, 'bucket1');
+  const skipped = vi.fn();
+  const skip = () => account.open(drill, 'bucket1').run({ ...WATCHER, skipped }, NEVER);
+
+  await expect(skip()).rejects.toThrow(/^--skip-damaged would change .* copy of table1/);
+  expect(account.contents(drill, 'bucket1')).toEqual(before);
+
+  account.nowMs += HOUR_MS;
+  await account.repair(drill, 'bucket1', { mustTakeOver: true });
+  await skip();
+  expect(skipped).toHaveBeenCalledWith(expect.objectContaining({ kind: 'dangling' }));
+});
+
+test('FD52: a drill brings back no object, but a clone and a takeover do', async () => {
+  const undelete = vi.fn(async () => 1);
+  createUndelete.mockReturnValue(undelete);
+  const repair = (table, bucket, options) =>
+    Array.fromAsync(account.open(table, bucket, options).repair(START_MS));
+  const removal = expect.stringMatching(/^removed [1-9]/);
+  const drill = await account.copyOf(account.stages[0]);
+  const clone = await account.copyOf(account.stages[0]);
+  account.nowMs += HOUR_MS;
+
+  await expect(repair(drill, 'bucket1')).rejects.toThrow(
+    /^--restore-point would change .* --take-over/,
+  );
+  expect(undelete).not.toHaveBeenCalled();
+
+  expect(await repair(clone, await account.addBucket('bucket1'))).toContainEqual(removal);
+  expect(await repair(drill, 'bucket1', { mustTakeOver: true })).toContainEqual(removal);
 });
 
 test("FD24: a clone's repair is recorded as 0.8.0 does it, and that record binds the clone", async () => {

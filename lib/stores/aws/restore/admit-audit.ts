@@ -1,4 +1,4 @@
-/** Decides what `varve audit` may do with another bucket than its table's (SPEC FD25). */
+/** Decides what `varve audit` may do with a bucket that is not its table's own (SPEC FD25, FD52). */
 import { UnusableTable } from '../../../ports/store-error.ts';
 import {
   bindBucket,
@@ -12,6 +12,7 @@ import {
 } from './bind-bucket.ts';
 import { planTakeOver, type TakeOverContext, type TakeOverRequest } from './plan-take-over.ts';
 import { belongsElsewhere, loadStanding, servedBucket } from './table-standing.ts';
+import { deletionWarning } from './take-over.ts';
 
 /** Throws if a repair or a takeover must not move the table to its bucket. It only reads. */
 export async function admitChange(
@@ -49,4 +50,13 @@ export async function admitReading(pair: Pair, skipsDamage: boolean): Promise<st
   const mismatch = describeMismatch(pair, standing);
   if (!skipsDamage) return `${mismatch}, unless you are checking a copy before a move`;
   throw new UnusableTable(`${mismatch}. To check a copy of the bucket, omit --skip-damaged`);
+}
+
+/** Only the table that may delete in a bucket may bring objects back there, or accept their loss. */
+export async function requireOwnBucket(context: TakeOverContext, flag: string): Promise<void> {
+  const reason = await deletionWarning(context);
+  if (reason === undefined) return;
+  throw new UnusableTable(
+    `${flag} would change the bucket of another table, so a drill must omit it: ${reason}`,
+  );
 }
