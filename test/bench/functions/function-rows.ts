@@ -160,8 +160,8 @@ const PUT_ITEM = `
 async function userContenders(signer: string, versions: readonly Version[]): Promise<Contender[]> {
   const [own, ...others] = versions;
   const sources = [
-    ['node transport', own, publisher(signer, "transport: 'node'")],
-    ['fetch', own, publisher(signer)],
+    ['node transport', own, publisher(signer)],
+    ['fetch', own, publisher(signer, "transport: 'fetch'")],
     ...others.map((other) => [other.name, other, publisher(signer)]),
     [PLAIN_SDK, own, PUT_ITEM],
   ];

@@ -9,7 +9,7 @@ import { startRedis } from '../contenders/redis.ts';
 import { memoryOf } from '../memory.ts';
 import { BASELINE, runRounds, type Trial } from '../rounds.ts';
 
-const PACKAGES = ['bullmq@6.9.0', 'ioredis@6.0.0'];
+const PACKAGES = ['bullmq@6.9.14', 'ioredis@6.2.0'];
 /** A count, because in equal times a slower contender would compile less of its code. */
 const WARM_UP_MESSAGES = 12_000;
 const QUICK_WARM_UP_MESSAGES = 500;
