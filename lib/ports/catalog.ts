@@ -52,4 +52,7 @@ export interface Catalog {
   countdown(streamId: StreamId): Promise<Countdown | undefined>;
 
   list(query: CatalogQuery): Promise<readonly StreamEntry[]>;
+
+  /** Tells this store from unrelated ones. It never changes, and backups and restored copies have it too (SPEC FD53). */
+  storeId(): Promise<string>;
 }

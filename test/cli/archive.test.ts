@@ -77,7 +77,6 @@ test('AR1: the name of a super stream selects its partitions, also for an erasur
     new Set(['clicks-0', 'clicks-1']),
   );
   await clicks.delete();
-  expect(await archive('clicks')).toMatchObject(fails('has vanished'));
   expect(await varve('--erase', 'clicks', '--yes')).toMatchObject(PASSES);
   expect(await letters()).toBe('');
 });
@@ -388,7 +387,6 @@ test('AR8: --erase removes every stream that had a name, once that is deleted', 
 test('AR8: a run that is under way cannot bring an erased message back', async () => {
   const { client, fill, runWith, varve, letters } = await archiveSteps();
   await fill('s', 'X');
-  await client.stream('other').declare();
   const pause = pauseBeforeFiles();
   const slow = runWith(pause.around);
   await pause.reached;
@@ -400,34 +398,28 @@ test('AR8: a run that is under way cannot bring an erased message back', async (
   expect(await varve('--verify')).toMatchObject(PASSES);
 });
 
-test('AR10: --erase refuses another service, even one with streams of the same names', async () => {
-  const own = await archiveSteps();
+test('AR10 FD53: another service changes nothing, even if it has streams of the same names', async () => {
+  const folder = temporaryFolder();
+  onTestFinished(() => folder[Symbol.dispose]());
+  // The in-memory stores of other tests are copies of one database.
+  async function serve(name: string) {
+    const server = await startServer({ data: join(folder.path, name) });
+    onTestFinished(() => server.close());
+    return await stepsFor(server.url, join(folder.path, 'archive'));
+  }
+  const [own, other] = [await serve('own'), await serve('other')];
   await own.fill('s', 'a');
   await own.fill('s2', 'b');
   await own.archive();
-  const other = await archiveSteps(own.destination);
-  const refusal = fails("lists none of the archive's streams; check --url or --stage");
-  expect(await other.varve('--erase', 's', '--yes')).toMatchObject(refusal);
+  const manifests = await own.paths('manifests/');
   await other.fill('s2', 'X');
+
+  const refusal = fails('belongs to another service, so it was not changed; check --url');
+  expect(await other.archive()).toMatchObject(refusal);
   expect(await other.varve('--erase', 's', '--yes')).toMatchObject(refusal);
   expect(await own.letters()).toBe('ab');
-
-  await own.client.stream('s').delete();
-  expect(await own.varve('--erase', 's', '--yes')).toMatchObject(PASSES);
-  expect(await own.letters()).toBe('b');
-});
-
-test("AR10: an archive's last stream is erased once a run has recorded its deletion", async () => {
-  const { client, fill, archive, varve, letters } = await archiveSteps();
-  await fill('s', 'a');
-  await archive();
-  await client.stream('s').delete();
-  expect(await varve('--erase', 's', '--yes')).toMatchObject(fails('first run the archive'));
-  expect(await letters()).toBe('a');
-
-  await archive();
-  expect(await varve('--erase', 's', '--yes')).toMatchObject(PASSES);
-  expect(await letters()).toBe('');
+  expect(await own.paths('manifests/')).toEqual(manifests);
+  expect(await own.archive()).toMatchObject(PASSES);
 });
 
 test('AR9: a function stops before its deadline, and next begins with the streams that it left', {

@@ -6,7 +6,7 @@ import { loadEach } from '../../reports/loading.ts';
 import { Journal, type StreamPosition, withJournal } from './manifests.ts';
 import { EMPTY_FILE_BYTES, RowWriter } from './rows.ts';
 import { type ArchiveStore, type StoredVersion, sha256, streamFolder } from './stored-files.ts';
-import { isVanished } from './stream-files.ts';
+import { isVanished, requireOwnService } from './stream-files.ts';
 
 interface EraseOptions {
   readonly client: Client;
@@ -49,12 +49,12 @@ async function erasableVersions(
 ): Promise<StoredVersion[]> {
   const streams = streamsNamed(journal, name);
   if (streams.length === 0) throw new Error(`the archive has no stream ${quote(name)}`);
+  await requireOwnService(client, journal.state);
   let versions: StoredVersion[] = [];
   for (const own of new Set(streams.map((stream) => stream.name))) {
     await requireDeleted(client, own);
     versions = versions.concat(await Array.fromAsync(store.versions(streamFolder(own))));
   }
-  if (!streams.every(({ vanished }) => vanished)) await requireOwnService(client, journal);
   const erasable = versions.filter(
     ({ path, bytes }) => bytes !== EMPTY_FILE_BYTES && streams.some((one) => isFileOf(one, path)),
   );
@@ -77,15 +77,6 @@ async function requireDeleted(client: Client, name: string): Promise<void> {
     throw error;
   }
   throw new Error(`nothing was erased, because the stream ${quote(name)} exists; delete it first`);
-}
-
-/** Any other service lacks the stream too. A stream's id is random, so one that the archive knows identifies the service. */
-async function requireOwnService(client: Client, { state }: Journal): Promise<void> {
-  const known = new Set(state.streams.map(({ stream_id: id }) => id));
-  for await (const { stream_id: id } of client.streams()) if (known.has(id)) return;
-  throw new Error(
-    "nothing was erased, because this service lists none of the archive's streams; check --url or --stage. If it is the right service, first run the archive with --streams, which records the deletion",
-  );
 }
 
 /** A run that has reserved a file may still be about to write it. An empty file in its place prevents that. */

@@ -55,6 +55,8 @@ export type ArchiveEvent = EventDetails & { readonly stream: string; readonly st
 
 export interface ArchiveState {
   readonly streams: StreamPosition[];
+  /** That of the first run's service. */
+  store_id?: string;
   /** The `created_at` of the first run's newest stream. A later stream is expected from offset 0. */
   began_at?: number;
   /** The id of the last stream that a run began before its time ran out. */

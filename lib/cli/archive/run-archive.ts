@@ -18,6 +18,7 @@ import {
   isVanished,
   newSteps,
   rebuildFile,
+  requireOwnService,
   type Source,
   type Step,
   StreamProblem,
@@ -72,6 +73,7 @@ class Pass {
 
   async run(): Promise<ArchiveResult> {
     const { state } = this.#journal;
+    await requireOwnService(this.#options.client, state);
     const streams = await selectStreams(this.#options, state);
     // Streams that the last run did not reach come first.
     const resume = streams.findIndex(({ stream_id: id }) => id === state.stopped_at) + 1;

@@ -3,7 +3,7 @@
 import type { Client, Gap, Message, Page, ReadOptions } from '../../client/connect.ts';
 import { ClientError } from '../../client/shared/client-error.ts';
 import { asFields } from '../../wire/fields.ts';
-import type { Reservation, StreamPosition } from './manifests.ts';
+import type { ArchiveState, Reservation, StreamPosition } from './manifests.ts';
 import { RowWriter } from './rows.ts';
 import { DAY_MS, filePath } from './stored-files.ts';
 
@@ -45,6 +45,16 @@ export function isVanished(error: unknown): boolean {
   return (
     error instanceof ClientError && ['stream_not_found', 'stream_recreated'].includes(error.code)
   );
+}
+
+/** On any other service, every stream of the archive would seem deleted (SPEC AR10). */
+export async function requireOwnService(client: Client, state: ArchiveState): Promise<void> {
+  const { id } = await client.service.store();
+  state.store_id ??= id;
+  if (state.store_id !== id)
+    throw new Error(
+      'this archive belongs to another service, so it was not changed; check --url, --stage or VARVE_URL, and give each service its own destination',
+    );
 }
 
 /** Reads up to the stream's end. The caller applies each step to `stream` before it asks for the next. */

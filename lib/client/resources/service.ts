@@ -51,6 +51,11 @@ export class Service {
     return this.#root.at('v1', 'disk').call('GET');
   }
 
+  /** The id of the service's data, which its backups and clones share. Needs no scope. */
+  store(): Promise<{ readonly id: string }> {
+    return this.#root.at('v1', 'store').call('GET');
+  }
+
   whoami(): Promise<{
     readonly principal: string;
     readonly subject?: string;

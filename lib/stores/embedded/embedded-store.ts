@@ -32,7 +32,7 @@ import { PushTable, WakeUps } from './push/embedded-push.ts';
 import { LatestCommit } from './read/latest-commit.ts';
 import { ScheduleTable } from './schedules/schedule-table.ts';
 import { DueSegments } from './segments/due-segments.ts';
-import { requireDatabase, requireMatchingFiles } from './segments/file-survey.ts';
+import { requireDatabase, requireMatchingFiles, storeIdOf } from './segments/file-survey.ts';
 import { createInlinePacker, createThreadPacker, type Packer } from './segments/packer.ts';
 import { SegmentFiles } from './segments/segment-files.ts';
 import { PIECE_BYTES, SegmentPacker } from './segments/segment-packer.ts';
@@ -323,6 +323,7 @@ function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedSto
       exchanges: new ExchangeReader(reading),
       superStreams: new SuperStreamTable(reading),
       loadPolicies: () => loadPolicies(reading),
+      loadStoreId: () => storeIdOf(reading) ?? '',
       smallItems: new SmallItemTable(reading),
       schedules: new ScheduleTable(reading),
       delayed: new DelayedTable(reading),

@@ -56,6 +56,7 @@ export interface StorePortsDependencies extends PushDependencies {
   releaseFailed(error: unknown): void;
   segmentOpened(): void;
   loadPolicies(): StoredPolicies;
+  loadStoreId(): string;
 }
 
 export function createStorePorts(dependencies: StorePortsDependencies): StorePorts {
@@ -281,5 +282,6 @@ function catalogOf(dependencies: StorePortsDependencies, guard: Guard): Catalog 
       }),
     countdown: (streamId) => guard.read(() => reader.countdown(streamId)),
     list: (query) => guard.read(() => reader.list(query).map(owned)),
+    storeId: () => guard.read(dependencies.loadStoreId),
   };
 }

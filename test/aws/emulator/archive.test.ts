@@ -50,7 +50,6 @@ test.each(['plain', 'locked'])(
 
 test('AR7 AR8: --verify names a second version and a delete marker, and --erase removes both', async () => {
   const { client, fill, archive, varve, paths, store, s3, object } = await bucketSteps('versioned');
-  await client.stream('other').declare();
   for (const letter of 'ab') {
     await fill('s', letter);
     await archive();
@@ -74,7 +73,6 @@ test('AR7 AR8: --verify names a second version and a delete marker, and --erase 
 
 test('AR8: --erase names the end of a lock, and removes nothing before it', async () => {
   const { client, fill, archive, varve, paths, letters, s3, object } = await bucketSteps('locked');
-  await client.stream('other').declare();
   await fill('s', 'a');
   await archive();
   await client.stream('s').delete();

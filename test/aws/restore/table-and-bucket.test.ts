@@ -482,6 +482,37 @@ test('FD52: a drill brings back no object, but a clone and a takeover do', async
   expect(await repair(drill, 'bucket1', { mustTakeOver: true })).toContainEqual(removal);
 });
 
+test('FD52: nor does a drill from before a move change the new bucket', async () => {
+  const [stage] = account.stages;
+  const drill = await account.copyOf(stage);
+  account.nowMs += HOUR_MS;
+  await account.use('table1', await account.addBucket('bucket1'));
+
+  const repair = account.open(drill, 'bucket2').repair(START_MS);
+  await expect(Array.fromAsync(repair)).rejects.toThrow(
+    /^--restore-point would change .* table1 has claimed/,
+  );
+});
+
+test.each([true, false])(
+  "FD53: a restored table and a clone have their original's id (lineage: %s)",
+  async (hasLineage) => {
+    account = await Account.create({ hasLineage });
+    const idOf = async (table, bucket) =>
+      (await account.deploy(table, bucket).call('GET /v1/store')).json().id;
+    const id = await idOf('table1', 'bucket1');
+    const clone = await account.copyOf(account.stages[0]);
+    await account.repair(clone, await account.addBucket('bucket1'));
+    const restored = await account.copyOf(account.stages[0]);
+    await account.takeOver(account.stages[0], restored);
+    const otherBucket = await addOtherStage();
+
+    expect(id).not.toBe('');
+    expect([await idOf(clone, 'bucket2'), await idOf(restored, 'bucket1')]).toEqual([id, id]);
+    expect(await idOf(account.stages[1].serving, otherBucket)).not.toBe(id);
+  },
+);
+
 test("FD24: a clone's repair is recorded as 0.8.0 does it, and that record binds the clone", async () => {
   const clone = await account.copyOf(account.stages[0]);
   await account.repair(clone, await account.addBucket('bucket1'));

@@ -116,7 +116,7 @@ function brokenApi(kind: StoreErrorKind, line: string) {
   const error = new StoreError('inside', { kind, sideEffects: 'none' });
   const api = createBrokenApi(error, ['commit', 'tail'], storeFor(line));
   const fail = () => Promise.reject(error);
-  Object.assign(api.components.catalog, { load: fail, list: fail });
+  Object.assign(api.components.catalog, { load: fail, list: fail, storeId: fail });
   Object.assign(api.components.exchanges, { load: fail, list: fail, routes: fail });
   Object.assign(api.components.policies, { load: fail });
   Object.assign(api.components.schedules, { load: fail, list: fail });

@@ -12,7 +12,7 @@ import { basic, usersText } from '../../support/users.ts';
 
 /** Written from SPEC A5 and A8, independently of what the routes declare. The first match applies. */
 const RULES = [
-  [/^GET \/(health|v1\/(whoami|docs|openapi|disk))/, []],
+  [/^GET \/(health|v1\/(whoami|docs|openapi|disk|store))/, []],
   [/^GET \/(metrics|v1\/overview)/, ['tag:monitoring']],
   [/v1\/policies/, ['tag:policymaker']],
   [/v1\/(operator-policies|definitions)/, ['tag:administrator']],
@@ -87,8 +87,8 @@ test.each(ROUTES.flatMap((route) => MODES.map((mode) => ({ route, ...mode }))))(
       return response;
     };
 
-    // The state of the disk needs credentials, but no scope.
-    const isOpen = needed.length === 0 && route.operation.id !== 'getDisk';
+    // These need credentials, but no scope.
+    const isOpen = needed.length === 0 && !['getDisk', 'getStore'].includes(route.operation.id);
     expect((await call(undefined)).status).toBe(isOpen ? 200 : 401);
     const isList = route.method === 'GET' && !route.path.includes(':') && needed[0] === 'read';
     for (const missing of needed) {

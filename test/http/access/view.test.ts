@@ -29,7 +29,10 @@ test.each(ROUTES)('A18: $operation.id with view', async (route) => {
       headers,
       body,
     });
-    if (route.permission === 'open' || [...allowed, 'getDisk'].includes(route.operation.id))
+    if (
+      route.permission === 'open' ||
+      [...allowed, 'getDisk', 'getStore'].includes(route.operation.id)
+    )
       expect(response.status, scope).toBe(200);
     else if (
       route.permission === 'authenticated' &&

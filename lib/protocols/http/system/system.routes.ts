@@ -194,6 +194,19 @@ export const systemRoutes: readonly Route[] = [
     },
   }),
   defineRoute({
+    id: 'getStore',
+    method: 'GET',
+    path: '/v1/store',
+    permission: 'authenticated',
+    tag: 'Service',
+    summary: 'Identify the store',
+    description:
+      'Tells this service’s data from that of unrelated services. A backup, a restored table and a clone have the id of their original.',
+    response: json('The store.', () => z.object({ id: z.string().describe('It never changes.') })),
+    errors: STORE_ERRORS,
+    handle: async ({ components }) => ({ id: await components.catalog.storeId() }),
+  }),
+  defineRoute({
     id: 'getWhoami',
     method: 'GET',
     path: '/v1/whoami',

@@ -12,6 +12,7 @@ import type { AwsContext } from '../aws-context.ts';
 import { setConsumerLimit } from '../consumers/consumer-counter.ts';
 import { loadCountdown } from '../expiry/countdown-item.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
+import { familyOf, loadStanding } from '../restore/table-standing.ts';
 import { numberValue } from '../shared/attribute.ts';
 import { writeUnderGeneration } from '../shared/generations.ts';
 import type { Item, Table } from '../shared/table.ts';
@@ -45,6 +46,10 @@ export function createAwsCatalog(context: AwsContext): Catalog {
       const entriesOf = (items: readonly Item[]) =>
         context.superStreams.shown(items.map(decodeRegistryEntry).filter(isNeeded));
       return await withSettings(table, await listByName(table, { k: REGISTRY, entriesOf }, query));
+    },
+    async storeId() {
+      const standing = await loadStanding(table);
+      return familyOf(standing, standing.storedName ?? '');
     },
   };
 }
