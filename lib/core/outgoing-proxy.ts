@@ -40,7 +40,7 @@ function isProxyUrl(text: string): boolean {
 export function withProxyAdvice(message: string, error: unknown, env: Environment): string {
   const variable = proxyVariable(env);
   if (variable === undefined || !isConnectionFailure(error)) return message;
-  const status = tunnelStatus(error);
+  const status = refusalStatus(error);
   const problem = status
     ? message.replace(/Request was cancelled\.?/, `the proxy answered ${status}`)
     : message;
@@ -48,7 +48,7 @@ export function withProxyAdvice(message: string, error: unknown, env: Environmen
 }
 
 export function needsProxyLogin(error: unknown): boolean {
-  return tunnelStatus(error) === 407;
+  return refusalStatus(error) === 407;
 }
 
 function remedy(error: unknown, variable: string, env: Environment): string {
@@ -73,15 +73,13 @@ function proxyVariable(env: Environment): string | undefined {
   return forHttp && forHttp !== forHttps ? `${forHttps} or ${forHttp}` : forHttps;
 }
 
-/** The status with which a proxy refused a tunnel. `fetch` has it only in the text of a cause. */
-function tunnelStatus(error: unknown, depth = 0): number | undefined {
+/** The status with which a proxy refused a tunnel or a login. `fetch` has it only in the text of a cause. */
+function refusalStatus(error: unknown, depth = 0): number | undefined {
   const { code, statusCode, message, cause } = asFields(error);
   const status =
-    code === 'ERR_PROXY_TUNNEL'
-      ? statusCode
-      : /^Proxy response \((\d+)\)/.exec(String(message))?.[1];
+    code === 'ERR_PROXY_TUNNEL' ? statusCode : /^Proxy [\w ]+ \((\d+)\)/.exec(String(message))?.[1];
   if (status !== undefined) return Number(status);
-  return cause !== undefined && depth < CAUSES_MAX ? tunnelStatus(cause, depth + 1) : undefined;
+  return cause !== undefined && depth < CAUSES_MAX ? refusalStatus(cause, depth + 1) : undefined;
 }
 
 function isConnectionFailure(error: unknown, depth = 0): boolean {

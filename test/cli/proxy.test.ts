@@ -174,7 +174,8 @@ test("DR12: the error of a refused tunnel has no login, even if Node's has", asy
 
 fullTest('DR12: a command ends although a proxy that refused it keeps the connection', async () => {
   const { proxy, varve } = await start();
-  await using refusing = createServer().on('connect', (_, socket) => {
+  await using refusing = createServer((_, response) => response.writeHead(407).end());
+  refusing.on('connect', (_, socket) => {
     socket.resume().on('end', () => socket.destroy());
     socket.write('HTTP/1.1 407 Login required\r\n\r\n');
   });
@@ -189,9 +190,13 @@ fullTest('DR12: a command ends although a proxy that refused it keeps the connec
     code: 1,
     err: expect.stringContaining('407 Login required. The proxy in HTTP_PROXY needs a valid login'),
   });
-  const { err } = await varve('streams list', { ...env, HTTPS_PROXY: env.HTTP_PROXY });
-  expect(err).toContain('The proxy in HTTP_PROXY needs a valid login');
-  expect(err).not.toMatch(/cancelled|varve serve/);
+  // Only https takes a tunnel.
+  for (const scheme of ['http', 'https']) {
+    const VARVE_URL = `${scheme}://${proxy.blockedHost}`;
+    const { err } = await varve('streams list', { ...env, HTTPS_PROXY: env.HTTP_PROXY, VARVE_URL });
+    expect(err).toContain(`The proxy in ${scheme.toUpperCase()}_PROXY needs a valid login`);
+    expect(err).not.toMatch(/cancelled|varve serve/);
+  }
 });
 
 test.for([
