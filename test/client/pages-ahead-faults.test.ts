@@ -211,10 +211,12 @@ async function replay(given): Promise<string> {
     await close();
   }
 
-  // An error must be true of the very offset that the caller has reached.
+  const mustGoBack = state.isRestored && seen.history === original && seen.next > RESTORE_POINT;
+  const isPointTrimmed = mustGoBack && onFuture === 'clamp' && missing.has(RESTORE_POINT);
+  // An error must be true of the very offset that the caller has reached, or must go back to.
   const isJustified = {
     complete: seen.count === limit || seen.next === TAIL,
-    offset_trimmed: !acceptsGaps && missing.has(seen.next),
+    offset_trimmed: !acceptsGaps && (missing.has(seen.next) || isPointTrimmed),
     stream_restored: onFuture === 'error' && state.isRestored && seen.next > RESTORE_POINT,
     stream_not_found: state.isDeleted,
     stream_recreated: state.isDeleted,
@@ -238,3 +240,13 @@ test('LR23 O16 O23: a replay equals a full scan through trims, losses, deletions
 
   expect([...endings]).toEqual(expect.arrayContaining(['complete', 'went back', 'offset_trimmed']));
 }, 300_000);
+
+test('LR23 O16 O23: a replay that must go back to a trimmed restore point fails there', async () => {
+  const faults = [
+    [9, { kind: 'restore' }],
+    [9, { kind: 'trim', at: RESTORE_POINT + 1 }],
+  ];
+  const given = { seed: 0, pushInvocations: 2, from: 10, onFuture: 'clamp', faults };
+
+  expect(await replay(given)).toBe('offset_trimmed');
+});
