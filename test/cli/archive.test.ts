@@ -7,6 +7,8 @@ import { manifestPath } from '../../lib/cli/archive/manifests.ts';
 import { runArchive } from '../../lib/cli/archive/run-archive.ts';
 import { DAY_MS, sha256, streamFolder } from '../../lib/cli/archive/stored-files.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { Service } from '../../lib/client/resources/service.ts';
+import { ClientError } from '../../lib/client/shared/client-error.ts';
 import { copyStore } from '../../lib/stores/embedded/maintenance/copy-store.ts';
 import { startServer } from '../../lib/testing/start-server.ts';
 import {
@@ -420,6 +422,25 @@ test('AR10 FD53: another service changes nothing, even if it has streams of the 
   expect(await own.letters()).toBe('ab');
   expect(await own.paths('manifests/')).toEqual(manifests);
   expect(await own.archive()).toMatchObject(PASSES);
+});
+
+test('AR10: an archive takes the first id that its store has, and says if a service has none', async () => {
+  const { client, fill, store, letters } = await archiveSteps();
+  await fill('s', 'a');
+  const identify = vi.spyOn(Service.prototype, 'store');
+  onTestFinished(() => identify.mockRestore());
+  const run = () =>
+    runArchive({ client, store, pattern: '*', signal: new AbortController().signal });
+
+  identify.mockRejectedValueOnce(new ClientError('no such route', { code: 'not_found' }));
+  await expect(run()).rejects.toThrow('needs a service of 0.12.0 or later');
+  expect(await letters()).toBe('');
+  for (const id of ['', 'varve-prod']) {
+    identify.mockResolvedValueOnce({ id });
+    await run();
+  }
+  identify.mockResolvedValueOnce({ id: 'varve-test' });
+  await expect(run()).rejects.toThrow('gives "varve-test" here, and gave "varve-prod" there');
 });
 
 test('AR9: a function stops before its deadline, and next begins with the streams that it left', {

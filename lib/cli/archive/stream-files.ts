@@ -2,6 +2,7 @@
 
 import type { Client, Gap, Message, Page, ReadOptions } from '../../client/connect.ts';
 import { ClientError } from '../../client/shared/client-error.ts';
+import { quote } from '../../core/quote.ts';
 import { asFields } from '../../wire/fields.ts';
 import type { ArchiveState, Reservation, StreamPosition } from './manifests.ts';
 import { RowWriter } from './rows.ts';
@@ -49,11 +50,15 @@ export function isVanished(error: unknown): boolean {
 
 /** On any other service, every stream of the archive would seem deleted (SPEC AR10). */
 export async function requireOwnService(client: Client, state: ArchiveState): Promise<void> {
-  const { id } = await client.service.store();
-  state.store_id ??= id;
+  const { id } = await client.service.store().catch((error: unknown) => {
+    if (!(error instanceof ClientError && error.code === 'not_found')) throw error;
+    throw new Error('an archive needs a service of 0.12.0 or later; upgrade it, or check the URL');
+  });
+  // An old table has no id until its first maintenance (SPEC FD53).
+  state.store_id ||= id;
   if (state.store_id !== id)
     throw new Error(
-      'this archive belongs to another service, so it was not changed; check --url, --stage or VARVE_URL, and give each service its own destination',
+      `this archive belongs to another service, so it was not changed; check --url, --stage or VARVE_URL, and give each service its own destination. GET /v1/store gives ${quote(id)} here, and gave ${quote(state.store_id)} there`,
     );
 }
 
