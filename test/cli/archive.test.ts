@@ -424,8 +424,8 @@ test('AR10 FD53: another service changes nothing, even if it has streams of the 
   expect(await own.archive()).toMatchObject(PASSES);
 });
 
-test('AR10: an archive takes the first id that its store has, and says if a service has none', async () => {
-  const { client, fill, store, letters } = await archiveSteps();
+test('AR10: a service without an id is refused, with the cause', async () => {
+  const { client, fill, store, paths } = await archiveSteps();
   await fill('s', 'a');
   const identify = vi.spyOn(Service.prototype, 'store');
   onTestFinished(() => identify.mockRestore());
@@ -434,13 +434,9 @@ test('AR10: an archive takes the first id that its store has, and says if a serv
 
   identify.mockRejectedValueOnce(new ClientError('no such route', { code: 'not_found' }));
   await expect(run()).rejects.toThrow('needs a service of 0.12.0 or later');
-  expect(await letters()).toBe('');
-  for (const id of ['', 'varve-prod']) {
-    identify.mockResolvedValueOnce({ id });
-    await run();
-  }
-  identify.mockResolvedValueOnce({ id: 'varve-test' });
-  await expect(run()).rejects.toThrow('gives "varve-test" here, and gave "varve-prod" there');
+  identify.mockResolvedValueOnce({ id: '' });
+  await expect(run()).rejects.toThrow('until its maintenance has run');
+  expect([await paths(), await paths('manifests/')]).toEqual([[], []]);
 });
 
 test('AR9: a function stops before its deadline, and next begins with the streams that it left', {

@@ -54,11 +54,12 @@ export async function requireOwnService(client: Client, state: ArchiveState): Pr
     if (!(error instanceof ClientError && error.code === 'not_found')) throw error;
     throw new Error('an archive needs a service of 0.12.0 or later; upgrade it, or check the URL');
   });
-  // An old table has no id until its first maintenance (SPEC FD53).
-  state.store_id ||= id;
+  if (id === '')
+    throw new Error("this service's table has no id until its maintenance has run; try again then");
+  state.store_id ??= id;
   if (state.store_id !== id)
     throw new Error(
-      `this archive belongs to another service, so it was not changed; check --url, --stage or VARVE_URL, and give each service its own destination. GET /v1/store gives ${quote(id)} here, and gave ${quote(state.store_id)} there`,
+      `this archive belongs to another service, so it was not changed; check --url, --stage or VARVE_URL, and give each service its own destination. The archive's store is ${quote(state.store_id)}, and this service's is ${quote(id)}`,
     );
 }
 
