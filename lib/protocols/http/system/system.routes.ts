@@ -202,7 +202,15 @@ export const systemRoutes: readonly Route[] = [
     summary: 'Identify the store',
     description:
       'Tells this service’s data from that of unrelated services. A backup, a restored table and a clone have the id of their original.',
-    response: json('The store.', () => z.object({ id: z.string().describe('It never changes.') })),
+    response: json('The store.', () =>
+      z.object({
+        id: z
+          .string()
+          .describe(
+            'It never changes, but a table from before 0.6.0 has an empty one until its maintenance has run.',
+          ),
+      }),
+    ),
     errors: STORE_ERRORS,
     handle: async ({ components }) => ({ id: await components.catalog.storeId() }),
   }),
