@@ -1,4 +1,5 @@
 /** Lists a group's in-flight, retried and dead messages in offset order (SPEC S6). */
+import { goesAhead } from '../../core/fairness/plan-key-retries.ts';
 import {
   attemptOf,
   type DeliveryHistory,
@@ -183,7 +184,7 @@ function waitingParts(view: GroupView): readonly Part[] {
       status: state,
       attempt: attemptOf(row, 0),
       delays,
-      ...(state === 'ready' && { dueMs }),
+      ...(state === 'ready' && { dueMs: goesAhead(row) ? view.nowMs : dueMs }),
       reason,
       history,
     };

@@ -122,7 +122,7 @@ export const TENANT_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: PLAN,
-        find: 'rows.filter(({ dueMs }) => dueMs <= view.nowMs).slice(0, share)',
+        find: 'rows.filter(({ dueMs }) => dueMs <= untilMs).slice(0, share)',
         replace: 'rows.slice(0, share)',
       },
     ],
@@ -319,6 +319,13 @@ export const TENANT_MUTATIONS: readonly Mutation[] = [
         replace: 'true',
       },
     ],
+  },
+  {
+    name: 'first-attempt-behind-own-retries',
+    what: 'sets a released message aside behind the probed retries of its key',
+    scenario: 'push-outage',
+    seedsMax: 100,
+    patches: [{ file: PLAN, find: 'Math.min(row.dueMs, AHEAD_MS)', replace: 'row.dueMs' }],
   },
   {
     name: 'probes-hold-first-attempts',
