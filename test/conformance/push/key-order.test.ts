@@ -1,4 +1,4 @@
-/** How many messages of a key a call has under key order. */
+/** The calls of a push under key order. */
 import { describe, expect, test } from 'vitest';
 import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
@@ -38,6 +38,25 @@ describe.each(STORES)('%s', (store) => {
     await push.start();
 
     expect(push.texts()).toEqual(['a1 b1 -1 -2', 'b2', 'a1', 'a2', 'a3']);
+  });
+
+  test('PU7: retries that are due together share the write of their claims', async () => {
+    const push = await pushed('a1 b1 c1 d1 e1 f1 g1 h1', { batch_size: 1, concurrency: 20 });
+    push.handler = (call) => (call.attempts[0] === 1 ? failing(call, call.texts) : DONE);
+    await push.request(`PATCH ${GROUP}`, { backoff: { base: '1s' } });
+    await push.start(500);
+    const { groups, clock } = push.api.components;
+    const { change } = groups;
+    groups.change = async (...given) => {
+      await clock.wait(50, new AbortController().signal);
+      return await change(...given);
+    };
+    await push.pass(3_000);
+
+    const retries = push.calls.filter(({ attempts }) => attempts[0] === 2);
+    expect(retries.flatMap(({ texts }) => texts)).toHaveLength(8);
+    // The first claim shows how many more are due.
+    expect(new Set(retries.map(({ atMs }) => atMs)).size).toBe(2);
   });
 
   test('PU60: that holds for a claim that the target takes over too', async () => {
