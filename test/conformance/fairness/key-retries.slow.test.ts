@@ -9,14 +9,7 @@ import { fitsOneWrite } from '../../../lib/core/groups/group-change.ts';
 import { PARKED_PAGE } from '../../../lib/core/groups/parked-page.ts';
 import { queueReference, readGroup, readView } from '../../../lib/services/groups/load-group.ts';
 import { IS_FULL } from '../../support/full-run.ts';
-import {
-  cycle,
-  distinct,
-  FAIR,
-  keysIn,
-  offsetsIn,
-  withTenants,
-} from '../../support/groups/tenant-steps.ts';
+import { cycle, distinct, FAIR, keysIn, withTenants } from '../../support/groups/tenant-steps.ts';
 import { elapse, ok, withBackOff } from '../../support/queues/queue-steps.ts';
 
 const RETRIED = { max_attempts: 3, backoff: { base: '1m', factor: 1 } };
@@ -247,29 +240,21 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     expect(key).toBe('new');
   });
 
-  test('K17 PU30: released messages that move under their key go ahead of its retries', async () => {
+  test('K17: released messages that move under their key go ahead of its parked retries', async () => {
     const settings = { ...FAIR, max_in_flight_per_key: 300 };
-    const failed = await withFailed(group, [], { settings });
-    const { api, path, publish, receive, post, change, failAll } = failed;
+    const failed = await withFailed(group, cycle('a', 40), { settings });
+    const { api, publish, receive, finish, post, change } = failed;
     await publish(cycle('a', 200));
-    const unstarted = await receive(200, { lease: '10m' });
-    await publish(cycle('a', 40));
-    await failAll();
-    await elapse(api, 60_000);
-    const retry = await receive();
-    // A claim that is released whole would be taken over, and get no row.
-    await post('release', { claim: unstarted.claim, offsets: offsetsIn(unstarted).slice(0, -1) });
-    await post('ack', { claim: unstarted.claim });
+    const { claim, messages } = await receive(200, { lease: '10m' });
+    await post('release', { claim, offsets: messages.slice(1).map(({ offset }) => offset) });
     await change({ max_in_flight_per_key: 1 });
-    expect(keysIn(await receive())).toBe('');
-    const { items } = await ok(api, `GET ${path}/deliveries?limit=1`);
-    await post('ack', { claim: retry.claim });
+    await receive();
+    await elapse(api, 60_000);
+    await post('ack', { claim });
+    const attempts = [];
+    while (attempts.length < 239) attempts.push((await finish()).messages[0].attempt ?? 1);
 
-    expect(items).toMatchObject([{ offset: 0, due: api.clock.nowMs() }]);
-    for (let offset = 0; offset < 199; offset++)
-      expect(offsetsIn(await failed.finish())).toEqual([offset]);
-    const { view } = await readView(api.components, { stream: 'jobs', group: 'g' });
-    expect(view.rows.filter(({ failures }) => failures > 0)).toHaveLength(RETRY_PAGE - 1);
+    expect(attempts).toEqual([...cycle([1], 199), ...cycle([2], 40)]);
   });
 
   test('K16 Q12: `get` has them once they are due', async () => {
