@@ -9,7 +9,14 @@ import { fitsOneWrite } from '../../../lib/core/groups/group-change.ts';
 import { PARKED_PAGE } from '../../../lib/core/groups/parked-page.ts';
 import { queueReference, readGroup, readView } from '../../../lib/services/groups/load-group.ts';
 import { IS_FULL } from '../../support/full-run.ts';
-import { cycle, distinct, FAIR, keysIn, withTenants } from '../../support/groups/tenant-steps.ts';
+import {
+  cycle,
+  distinct,
+  FAIR,
+  keysIn,
+  offsetsIn,
+  withTenants,
+} from '../../support/groups/tenant-steps.ts';
 import { elapse, ok, withBackOff } from '../../support/queues/queue-steps.ts';
 
 const RETRIED = { max_attempts: 3, backoff: { base: '1m', factor: 1 } };
@@ -255,6 +262,24 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     while (attempts.length < 239) attempts.push((await finish()).messages[0].attempt ?? 1);
 
     expect(attempts).toEqual([...cycle([1], 199), ...cycle([2], 40)]);
+  });
+
+  test('K17 K6: `get` goes by age among the failed and released messages under a key', async () => {
+    const settings = { ...FAIR, backoff: { base: 0 }, max_in_flight_per_key: 300 };
+    const { publish, receive, post, change } = await withFailed(queue, [], { settings });
+    await publish(cycle('a', 201));
+    await receive();
+    const claims = [];
+    while (claims.length < 100) claims.push((await receive(2)).claim);
+    for (const [at, claim] of claims.entries())
+      await post(at < 75 ? 'nack' : 'release', { claim, ...(at < 75 && { reason: `e${at}` }) });
+    await change({ max_in_flight_per_key: 1 });
+    for (let count = 0; count < 30; count++) await receive();
+    const offsets = [];
+    for (let page = 0; page < 20; page++)
+      offsets.push(...offsetsIn(await post('get', { max: 20, mode: 'remove' })));
+
+    expect(offsets).toEqual(Array.from({ length: 200 }, (_, at) => at + 1));
   });
 
   test('K16 Q12: `get` has them once they are due', async () => {

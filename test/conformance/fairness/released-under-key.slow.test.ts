@@ -1,6 +1,7 @@
 /** Released messages that have moved under their key, while the retries get only probes. */
 import { describe, expect, test } from 'vitest';
 import { RETRY_PAGE } from '../../../lib/core/fairness/plan-key-retries.ts';
+import { RETRIES_MAX } from '../../../lib/core/fairness/standings.ts';
 import { queueReference, readView } from '../../../lib/services/groups/load-group.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { cycle, distinct, offsetsIn } from '../../support/groups/tenant-steps.ts';
@@ -10,10 +11,11 @@ import { GROUP, QUEUE } from '../../support/push/pushing.ts';
 fileInProcess('its hand on the clock');
 
 const RELEASED = 100;
+const SHARED_ROWS = 50;
 const SETTINGS = { backoff: { base: '1m', factor: 1 }, max_in_flight_per_key: 300 };
 
 /** The key `x` is at its limit, and has retries and released messages under it. So many other keys have retries that probes need no refill. */
-async function withReleased(source) {
+async function withReleased(source, sharedRows = SHARED_ROWS) {
   const push = await failingTenants(source, { settings: SETTINGS, target: { batch_size: 1 } });
   const post = (action, body) => push.request(`POST ${source.path}/${action}`, body);
   async function fail(keys, nackSize) {
@@ -28,7 +30,7 @@ async function withReleased(source) {
   }
   await fail(cycle('x', 100), 1);
   // Rows with two keys wait in the shared line, and move under `x` too.
-  await fail(cycle('xy', 100), 2);
+  await fail(cycle('xy', 2 * sharedRows), 2);
   await push.pass(30_000, 1_000);
   await fail([...distinct(120), ...distinct(120)], 1);
   await push.send('x', 'released', 2 * RELEASED);
@@ -50,6 +52,15 @@ async function withReleased(source) {
   return Object.assign(push, { freeKey: () => post('ack', { claim: held.claim }) });
 }
 
+/** Each of these messages causes a receive, while `x` is at its limit. */
+async function probeBesideLimit(push, messages = 100) {
+  await push.start();
+  for (let count = 0; count < messages; count++) {
+    await push.send('z', 'bad');
+    await push.pass(200, 50);
+  }
+}
+
 /** Of the key that has the most. */
 async function openRows({ api }, reference) {
   const { view } = await readView(api.components, reference);
@@ -60,25 +71,29 @@ async function openRows({ api }, reference) {
 
 describe.for(['embedded', 'aws'])('on the %s store', (store) => {
   test.for([
-    [GROUP, { stream: 's', group: 'g' }],
-    [QUEUE, queueReference('q')],
+    [GROUP, { stream: 's', group: 'g' }, RETRY_PAGE],
+    // A queue also opens the older rows that have moved.
+    [QUEUE, queueReference('q'), RETRY_PAGE + SHARED_ROWS],
   ])('PU30 K17: they get their first attempt, with few open rows: %s', async (row) => {
-    const [path, reference] = row;
+    const [path, reference, rowsMax] = row;
     const push = await withReleased({ store, path });
-    await push.start();
-    // Each of these messages causes a receive, while `x` is at its limit.
-    for (let count = 0; count < 60; count++) {
-      await push.send('z', 'bad');
-      await push.pass(500, 50);
-    }
-    expect(await openRows(push, reference)).toBeLessThanOrEqual(RETRY_PAGE);
+    await probeBesideLimit(push);
+    expect(await openRows(push, reference)).toBeLessThanOrEqual(rowsMax);
     push.calls.length = 0;
     await push.freeKey();
     await push.pass(60_000, 50);
 
     const firsts = push.calls.filter(({ attempts }) => attempts[0] === 1);
     expect(firsts.map(({ texts }) => texts[0])).toEqual(Array(RELEASED).fill('released'));
-    expect(await openRows(push, reference)).toBeLessThanOrEqual(RETRY_PAGE);
+    expect(await openRows(push, reference)).toBeLessThanOrEqual(rowsMax);
+  });
+
+  test("PU30: a queue opens a limited number of a key's older retries", async () => {
+    const push = await withReleased({ store, path: QUEUE }, 5 * RETRIES_MAX);
+    await probeBesideLimit(push, 200);
+
+    const rowsMax = 2 * RETRIES_MAX + RETRY_PAGE;
+    expect(await openRows(push, queueReference('q'))).toBeLessThanOrEqual(rowsMax);
   });
 
   test('K17: their deliveries are listed as due', async () => {
