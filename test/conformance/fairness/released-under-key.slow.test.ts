@@ -1,7 +1,6 @@
 /** Released messages that have moved under their key, while the retries get only probes. */
 import { describe, expect, test } from 'vitest';
-import { RETRY_PAGE } from '../../../lib/core/fairness/plan-key-retries.ts';
-import { RETRIES_MAX } from '../../../lib/core/fairness/standings.ts';
+import { RETRY_PAGE, setAsideKeysMax } from '../../../lib/core/fairness/plan-key-retries.ts';
 import { queueReference, readView } from '../../../lib/services/groups/load-group.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { cycle, distinct, offsetsIn } from '../../support/groups/tenant-steps.ts';
@@ -15,7 +14,7 @@ const SHARED_ROWS = 50;
 const SETTINGS = { backoff: { base: '1m', factor: 1 }, max_in_flight_per_key: 300 };
 
 /** The key `x` is at its limit, and has retries and released messages under it. So many other keys have retries that probes need no refill. */
-async function withReleased(source, sharedRows = SHARED_ROWS) {
+async function withReleased(source) {
   const push = await failingTenants(source, { settings: SETTINGS, target: { batch_size: 1 } });
   const post = (action, body) => push.request(`POST ${source.path}/${action}`, body);
   async function fail(keys, nackSize) {
@@ -30,7 +29,7 @@ async function withReleased(source, sharedRows = SHARED_ROWS) {
   }
   await fail(cycle('x', 100), 1);
   // Rows with two keys wait in the shared line, and move under `x` too.
-  await fail(cycle('xy', 2 * sharedRows), 2);
+  await fail(cycle('xy', 2 * SHARED_ROWS), 2);
   await push.pass(30_000, 1_000);
   await fail([...distinct(120), ...distinct(120)], 1);
   await push.send('x', 'released', 2 * RELEASED);
@@ -52,10 +51,10 @@ async function withReleased(source, sharedRows = SHARED_ROWS) {
   return Object.assign(push, { freeKey: () => post('ack', { claim: held.claim }) });
 }
 
-/** Each of these messages causes a receive, while `x` is at its limit. */
-async function probeBesideLimit(push, messages = 100) {
+/** Each of these messages causes a receive, while other keys are at their limit. */
+async function probeBesideLimit(push) {
   await push.start();
-  for (let count = 0; count < messages; count++) {
+  for (let count = 0; count < 100; count++) {
     await push.send('z', 'bad');
     await push.pass(200, 50);
   }
@@ -88,12 +87,27 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     expect(await openRows(push, reference)).toBeLessThanOrEqual(rowsMax);
   });
 
-  test("PU30: a queue opens a limited number of a key's older retries", async () => {
-    const push = await withReleased({ store, path: QUEUE }, 5 * RETRIES_MAX);
-    await probeBesideLimit(push, 200);
+  test('PU30: the keys of a queue share a limit on the older retries that it opens', async () => {
+    const settings = { ...SETTINGS, backoff: { base: 0 }, max_attempts: 1_000 };
+    const target = { batch_size: 1 };
+    const push = await failingTenants({ store, path: QUEUE }, { settings, target });
+    const post = (action, body) => push.request(`POST ${QUEUE}/${action}`, body);
+    const claims = [];
+    for (const key of 'abcde') {
+      await push.send(key, 'bad', 101);
+      await post('receive', { max: 1, lease: '10m' });
+      claims.push(await post('receive', { max: 100 }));
+    }
+    for (const { claim, messages } of claims)
+      for (const { offset } of messages)
+        await post('nack', { claim, offsets: [offset], reason: `e${offset}` });
+    await push.request(`PATCH ${QUEUE}`, { max_in_flight_per_key: 1 });
+    for (let count = 0; count < 60; count++) await post('receive', { max: 1 });
+    await probeBesideLimit(push);
 
-    const rowsMax = 2 * RETRIES_MAX + RETRY_PAGE;
-    expect(await openRows(push, queueReference('q'))).toBeLessThanOrEqual(rowsMax);
+    const { view } = await readView(push.api.components, queueReference('q'));
+    const underKeys = view.rows.filter(({ owner }) => owner);
+    expect(underKeys.length).toBeLessThanOrEqual(setAsideKeysMax() + 2 * RETRY_PAGE);
   });
 
   test('K17: their deliveries are listed as due', async () => {
