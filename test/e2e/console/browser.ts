@@ -19,6 +19,24 @@ export function launchChromium(flags: readonly string[] = []): Promise<Browser> 
   });
 }
 
+/** Runs in the page, whose view changes some time after its address. */
+function trackRouting() {
+  let shown = location.href;
+  addEventListener('hashchange', ({ newURL }) =>
+    setTimeout(() => {
+      shown = newURL;
+    }),
+  );
+  globalThis.isRouting = () => shown !== location.href;
+}
+
+/** Opens a page on which `follow` and `press` work. */
+export async function openPage(browser: Browser) {
+  const page = await browser.newPage({ viewport: WIDE, timezoneId: 'Europe/Stockholm' });
+  await page.addInitScript(trackRouting);
+  return page;
+}
+
 export const test = base
   // biome-ignore lint/correctness/noEmptyPattern: Vitest reads a fixture's dependencies from this pattern.
   .extend('browser', { scope: 'file' }, async ({}, { onCleanup }) => {
@@ -33,7 +51,7 @@ export const test = base
   })
   .extend('varve', ({ url }) => connect({ url }))
   .extend('page', async ({ browser }, { onCleanup }) => {
-    const page = await browser.newPage({ viewport: WIDE, timezoneId: 'Europe/Stockholm' });
+    const page = await openPage(browser);
     const problems = [];
     page.on('pageerror', (error) => problems.push(error.message));
     page.on(
@@ -51,11 +69,20 @@ export const test = base
     return page;
   });
 
+const routed = (page) => expect.poll(() => page.evaluate('isRouting()'), PATIENCE).toBe(false);
+
+/** Waits for the view before and after the click, so that no step acts on the previous one. */
+async function click(scope, role, name) {
+  const target = scope.getByRole(role, { name, exact: true }).first();
+  await target.waitFor();
+  await routed(target.page());
+  await target.click();
+  await routed(target.page());
+}
+
 export const region = (page, name) => page.getByRole('region', { name, exact: true });
-export const follow = (scope, name) =>
-  scope.getByRole('link', { name, exact: true }).first().click();
-export const press = (scope, name) =>
-  scope.getByRole('button', { name, exact: true }).first().click();
+export const follow = (scope, name) => click(scope, 'link', name);
+export const press = (scope, name) => click(scope, 'button', name);
 export const textOf = (locator) => expect.poll(() => locator.innerText(), PATIENCE);
 
 /** Opens an action's dialog, fills it in and confirms. */

@@ -58,7 +58,7 @@ test('a super stream has a size and messages', async ({ page, url, varve }) => {
   await textOf(page.locator('figure.size strong')).toBe(`${bytes} B`);
   await follow(page, 'clicks');
   await follow(page, 'Messages');
-  await page.getByLabel('Partition').selectOption('clicks-1');
+  await page.getByLabel('Partition to show').selectOption('clicks-1');
   await expect.poll(() => page.getByRole('link', { name: 'ada' }).count()).toBe(2);
   await audit(page, 'super-stream-messages');
 });

@@ -8,7 +8,7 @@ import { type Client, connect } from '../../../../lib/client/connect.ts';
 import { REGION } from '../../../../scripts/local/deploy.ts';
 import { type Emulator, startEmulator } from '../../../../scripts/local/emulator.ts';
 import { breakBilling, expectRepaired } from '../../../support/groups/broken-handler.ts';
-import { launchChromium } from '../../console/browser.ts';
+import { launchChromium, openPage } from '../../console/browser.ts';
 import { repairInConsole } from '../../console/repair-steps.ts';
 import { deployOwnStage, type OwnStage } from './own-stage.ts';
 
@@ -78,7 +78,7 @@ test('S29 S31 S32: with the console', { timeout: TIMEOUT_MS }, async () => {
   const browser = await launchChromium();
   onTestFinished(() => browser.close());
 
-  await repairInConsole(await browser.newPage(), url, incident);
+  await repairInConsole(await openPage(browser), url, incident);
 
   await expectRepaired(incident);
 });
