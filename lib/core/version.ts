@@ -1,2 +1,2 @@
 /** Must match package.json. */
-export const VERSION = '0.12.0';
+export const VERSION = '0.13.0';

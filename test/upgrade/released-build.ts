@@ -5,8 +5,8 @@ import { join, resolve } from 'node:path';
 import { ROOT } from '../../scripts/local/tools.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
-/** The commit of 0.11.0, beside which this build must run. */
-export const LAST_RELEASE = '07777d8c';
+/** The commit of 0.12.0, beside which this build must run. */
+export const LAST_RELEASE = 'd734bec5';
 
 /** CI has a full clone, and fails without one. */
 export function isUnavailable(commit: string): boolean {
