@@ -19,7 +19,7 @@ const RELEASES = {
   '0.10.0': { format: 16, layout: 13 },
   '0.11.0': { format: 17, layout: 14 },
   '0.12.0': { format: 18, layout: 14 },
-  '0.13.0': { format: 18, layout: 14 },
+  '0.13.0': { format: 19, layout: 14 },
 };
 
 const read = (name) => readFileSync(new URL(`../../${name}`, import.meta.url), 'utf8');

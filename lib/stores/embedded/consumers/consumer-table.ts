@@ -46,7 +46,7 @@ export class ConsumerRows {
   readonly #dropCount: StatementSync;
 
   constructor(database: DatabaseSync) {
-    this.#insert = database.prepare('INSERT INTO consumer VALUES (?, ?, ?, ?, ?, ?)');
+    this.#insert = database.prepare('INSERT INTO consumer VALUES (?, ?, ?, ?, ?, ?, NULL)');
     this.#update = database.prepare(
       'UPDATE consumer SET next = ?, written_ms = ?, generation = ?, unfenced = ? WHERE stream = ? AND name = ?',
     );

@@ -32,7 +32,7 @@ export class IdempotencyKeyTable {
       `SELECT 1 FROM idempotency_key
        WHERE stream = (SELECT no FROM stream WHERE name = ?) AND expires_ms > ? LIMIT 1`,
     );
-    this.#put = database.prepare('INSERT OR REPLACE INTO idempotency_key VALUES (?, ?, ?)');
+    this.#put = database.prepare('INSERT OR REPLACE INTO idempotency_key VALUES (?, ?, ?, NULL)');
     this.#firstExpired = database.prepare(
       'SELECT 1 FROM idempotency_key WHERE expires_ms <= ? LIMIT 1',
     );

@@ -9,7 +9,13 @@
 export const APPLICATION_ID = 0x56_41_52_56;
 
 /** Increment when an older version could not read what this one writes. */
-export const FORMAT_VERSION = 18;
+export const FORMAT_VERSION = 19;
+
+/** The digest of an idempotency key's message, and the hash of a consumer's selection. Null matches anything. */
+export const FORMAT_19_COLUMNS = `
+  ALTER TABLE idempotency_key ADD COLUMN digest INTEGER;
+  ALTER TABLE consumer ADD COLUMN selection INTEGER;
+`;
 
 /** Orders the retries that are parked under one key. */
 export const FORMAT_17_CHANGES = `
@@ -351,6 +357,7 @@ export const SCHEMA = `
   ${FORMAT_14_CHANGES}
   ${FORMAT_15_CHANGES}
   ${FORMAT_17_CHANGES}
+  ${FORMAT_19_COLUMNS}
 `;
 
 /** Says that the file has no traces of the streams that an earlier release deleted (SPEC FD51). */

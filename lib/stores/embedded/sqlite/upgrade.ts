@@ -18,6 +18,7 @@ import {
   FORMAT_14_CHANGES,
   FORMAT_15_CHANGES,
   FORMAT_17_CHANGES,
+  FORMAT_19_COLUMNS,
   FORMAT_VERSION,
   GROUP_TABLES,
   RETENTION_TABLES,
@@ -91,6 +92,7 @@ const STEPS = [
   FROM_15,
   FORMAT_17_CHANGES,
   FROM_17,
+  FORMAT_19_COLUMNS,
 ];
 
 export function upgradeFormat(database: DatabaseSync, version: number): void {
