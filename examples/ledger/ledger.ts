@@ -27,7 +27,7 @@ export async function book(account: string, entry: Entry): Promise<'booked' | 'r
     const idempotencyKey = `${account}@${history.length}`;
     const message = { key: account, headers: { type: entry.type }, json: entry };
     // After a move to partitions, the result is an array.
-    const results = [await accounts.publish(message, { idempotencyKey })].flat();
+    const results = [await accounts.publish(message, { idempotencyKey, keepFirst: true })].flat();
     if (results.some(({ stored }) => stored > 0)) return 'booked';
   }
 }

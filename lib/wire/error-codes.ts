@@ -50,6 +50,7 @@ export const ERROR_CODES = {
   claim_lost: kind(409, 'The claim is no longer held'),
   push_enabled: kind(409, 'The messages are delivered by push'),
   publisher_fenced: kind(409, 'Another epoch of this publisher has taken over'),
+  idempotency_key_reused: kind(409, 'The idempotency key names another message'),
   stream_recreated: kind(409, 'The stream was deleted and created again'),
   stream_restored: kind(409, 'The stream was restored to before the position'),
   consumer_rewound: kind(409, 'The consumer was moved to an earlier offset'),

@@ -124,10 +124,12 @@ test('L29: a late bad row stops the run, and the corrected file schedules each r
   expect(dueTimes).toEqual(Array(132).fill(Date.parse('2027-03-04T08:00Z')));
 });
 
-test('L27: a file with new times and old keys gets one warning', async () => {
+test('L27 M16: a file with new times and old keys is refused, or with --keep-first gets one warning', async () => {
   const { publish } = start();
   await publish(KEYED_CSV, ['id,at\n1,2027-03-04 09:00']);
-  const { out, err } = await publish(KEYED_CSV, ['id,at\n1,2027-03-05 09:00']);
+  const corrected = ['id,at\n1,2027-03-05 09:00'];
+  expect((await publish(KEYED_CSV, corrected)).err).toContain('row 2: the idempotency key "1"');
+  const { out, err } = await publish(`${KEYED_CSV} --keep-first`, corrected);
 
   expect(out).toBe('0 stored, 1 duplicates');
   expect(err.match(/nothing new was scheduled/g)).toHaveLength(1);

@@ -63,7 +63,7 @@ test('M12: --idempotency-key identifies one message, and is refused for more', a
   expect((await varve(`${command} a b`)).err).toContain('use --idempotency-key-field');
   expect((await varve(command, 'a\nb')).err).toContain('use --idempotency-key-field');
   expect((await varve(`${command} a`)).out).toBe('1 stored');
-  expect((await varve(`${command} --format json`, '{}')).out).toBe('0 stored, 1 duplicates');
+  expect((await varve(`${command} --format raw`, 'a')).out).toBe('0 stored, 1 duplicates');
 });
 
 test.for([
@@ -79,15 +79,58 @@ test.for([
   });
 });
 
-test('M9: an import names different rows that share a key, and a purge says that keys remain', async () => {
-  const { varve } = await start();
-  const { code, err } = await varve(
-    'publish s --create --format csv --idempotency-key-field id',
-    `id,item\n7,a\n7,a\n${'7,b\n'.repeat(12)}`,
-  );
+test.for([
+  ['streams', '', ''],
+  ['queues', '', ''],
+  ['super-streams', ' --partitions 1', ' --key k'],
+])(
+  'M16 M17: an import to %s stops at a row that reuses a key, unless it keeps the first',
+  async ([kind, settings, flags]) => {
+    const { varve } = await start();
+    await varve(`${kind} create d${settings}`);
+    const command = `publish d --format csv --idempotency-key-field id${flags}`;
+    const rows = 'id,item\n7,a\n7,a\n8,a\n7,b\n9,a\n';
+    const { code, err } = await varve(command, rows);
 
-  expect(code).toBe(0);
-  expect(err).toMatch(/warning: rows 2 and 4 differ .* key "7".*in all, 12 rows/s);
+    expect(code).toBe(1);
+    expect(err).toMatch(
+      /row 5: .*"7" already names a different message.*add --keep-first\. So far: 2 stored, 1 duplicates, through row 4/,
+    );
+    expect(err).not.toMatch(/keepFirst|keep_first/);
+    expect(await varve(`${command} --keep-first`, rows)).toMatchObject({
+      code: 0,
+      out: '1 stored, 4 duplicates',
+    });
+  },
+);
+
+test('M19: an import names the row that one partition refuses', async () => {
+  const { varve } = await start();
+  await varve('super-streams create d --partitions 4');
+  const command = 'publish d --format csv --idempotency-key-field id --key-field id';
+  await varve(command, 'id,item\n7,a');
+  const rows = `id,item\n${IDS.slice(0, 20)
+    .map((id) => `${id},b`)
+    .join('\n')}`;
+
+  expect((await varve(command, rows)).err).toMatch(
+    /row 9: partition \d: .*"7".*may have stored more/,
+  );
+});
+
+test('M17: --keep-first needs idempotency keys', async () => {
+  const { varve } = await start();
+
+  expect(await varve('publish s --keep-first a')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('needs --idempotency-key'),
+  });
+});
+
+test('M9: a purge says that keys remain', async () => {
+  const { varve } = await start();
+  await varve('publish s --create --idempotency-key k a');
+
   expect((await varve('streams purge s')).err).toMatch(
     /^varve: warning: a purge keeps idempotency keys.*\n$/,
   );

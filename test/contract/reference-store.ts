@@ -14,6 +14,7 @@ import {
   planCommit,
 } from '../../lib/core/log/commit-batch.ts';
 import type { RecordedValue } from '../../lib/core/log/deduplication.ts';
+import type { RecordedKey } from '../../lib/core/log/idempotency.ts';
 import {
   type ConsumerName,
   offset,
@@ -52,8 +53,8 @@ interface Stream {
   readonly groups: Map<string, ReferenceGroup>;
   /** Every value ever recorded, oldest first. */
   readonly values: RecordedValue[];
-  /** The expiry of every idempotency key ever recorded. */
-  readonly keys: Map<string, number>;
+  /** Every idempotency key ever recorded. */
+  readonly keys: Map<string, RecordedKey>;
 }
 
 export function createReferenceStore(): StoreUnderTest {
@@ -62,11 +63,9 @@ export function createReferenceStore(): StoreUnderTest {
   const { exchanges, records } = createReferenceExchanges((id) => byId(id) !== undefined, page);
   /** Unlisted streams that accept the messages of delayed exchanges. */
   const places = new Map<string, Stream>();
-  const keysIn = (name: string) =>
-    [...((streams.get(name) ?? places.get(name))?.keys ?? [])].map(([key, expiresMs]) => ({
-      key,
-      expiresMs,
-    }));
+  const keysIn = (name: string) => [
+    ...((streams.get(name) ?? places.get(name))?.keys.values() ?? []),
+  ];
   const append = (one: Append): CommitOutcome => {
     const outcome = commitOne({ streams: one.heldFor ? placesOf(one) : streams, records }, one);
     timers.hold(one, outcome);
@@ -249,7 +248,7 @@ function commitOne({ streams, records }: Log, append: Append): CommitOutcome {
       state: stream?.state,
       record: (name) => stream?.publishers.get(name),
       isOpen: (claim) => records.isOpen(claim, stream?.entry.streamId),
-      keys: { expiryOf: (key) => stream?.keys.get(key) },
+      keys: { recordOf: (key) => stream?.keys.get(key) },
       values: {
         count: stream?.values.length ?? 0,
         find: (value) => stream?.values.findLast((one) => one.value === value),
@@ -287,7 +286,7 @@ function commitOne({ streams, records }: Log, append: Append): CommitOutcome {
 
 /** Also applies to an append whose messages were all duplicates by value. */
 function remember(stream: Stream, { changed, recorded, recordedKeys }: CommitPlan): void {
-  for (const { key, expiresMs } of recordedKeys) stream.keys.set(key, expiresMs);
+  for (const one of recordedKeys) stream.keys.set(one.key, one);
   for (const [name, record] of changed) stream.publishers.set(name, record);
   const unknown = recorded.filter(({ number }) => number > stream.values.length);
   stream.values.push(...unknown);

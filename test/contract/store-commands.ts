@@ -99,6 +99,8 @@ const append = fc
     fencingToken: rarely(token, 10),
     createAs: fc.boolean(),
     keys: rarely(keys, 2),
+    digest: fc.constantFrom(0, 0, 1),
+    onReuse: rarely(fc.constantFrom('keep_first', 'keep_both'), 3),
     late: rarely(fc.array(rarely(fc.nat(6_000), 2), { maxLength: 4 }), 3),
   })
   .map(
@@ -110,9 +112,11 @@ const append = fc
       fencingToken,
       late,
       keys,
+      digest,
+      onReuse,
       ...rest
     }): Append => {
-      const idempotency = idempotencyOf(keys, messages.length);
+      const idempotency = idempotencyOf(keys, messages.length, digest);
       const dueMs = messages.map((_, index) => late?.[index]);
       const ids = messages.map((_, index) => (by?.firstId ?? 0) + index);
       const epoch = by?.epoch;
@@ -123,7 +127,7 @@ const append = fc
         ...(expectedOffset !== undefined && late === undefined && { expectedOffset }),
         ...(fencingToken !== undefined && { fencingToken }),
         ...(createAs && { createAs: idOf(1) }),
-        ...(idempotency && { idempotency }),
+        ...(idempotency && { idempotency: { ...idempotency, ...(onReuse && { onReuse }) } }),
       };
     },
   );
@@ -131,9 +135,12 @@ const append = fc
 function idempotencyOf(
   given: string | readonly (string | undefined)[] | undefined,
   count: number,
+  digest: number,
 ): Idempotency | undefined {
-  if (typeof given === 'string') return { kind: 'request', key: given };
-  const own = (given ?? []).slice(0, count).flatMap((key, index) => (key ? { index, key } : []));
+  if (typeof given === 'string') return { kind: 'request', key: given, digest };
+  const own = (given ?? [])
+    .slice(0, count)
+    .flatMap((key, index) => (key ? { index, key, digest } : []));
   return own.length === 0 ? undefined : { kind: 'messages', keys: own };
 }
 

@@ -65,3 +65,6 @@ export function publisherName(text: string) {
   if (parsed.kind === 'reject') throw new Error(parsed.reason);
   return parsed.name;
 }
+
+/** For an idempotency key. No digest takes more room in a table. */
+export const DIGEST = 0xffff_ffff;

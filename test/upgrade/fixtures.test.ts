@@ -368,14 +368,24 @@ function testFixture(fixture) {
   test.each(['streams/keyed', 'queues/keyed-jobs'])(
     'remembers the idempotency keys of %s for their window',
     async (path) => {
-      const publish = () => call(`POST ${path}/messages`, withKeys('k0', 'k39', 'whole'));
+      const publish = () => call(`POST ${path}/messages`, withKeys('k0', 'k39'));
+      const whole = () => call(`POST ${path}/messages?idempotency_key=whole`, texts('a', 'b'));
       await api.clock.advance(6 * 24 * HOUR_MS);
       await api.maintain();
-      expect(await publish()).toMatchObject({ duplicates: 3 });
+      expect([await publish(), await whole()]).toMatchObject(Array(2).fill({ duplicates: 2 }));
       await api.clock.advance(25 * HOUR_MS);
-      expect(await publish()).toMatchObject({ stored: 3 });
+      expect([await publish(), await whole()]).toMatchObject(Array(2).fill({ stored: 2 }));
     },
   );
+
+  test('M16: refuses another message only for a key that was stored with a digest', async () => {
+    const body = { messages: [{ text: 'other', idempotency_key: 'k0' }] };
+    const response = await api.call('POST /v1/streams/keyed/messages', { body });
+
+    expect(response.json()).toMatchObject(
+      format < 19 ? { duplicates: 1 } : { code: 'idempotency_key_reused' },
+    );
+  });
 
   test.each([100, 1_000])(
     'remembers the oldest and newest value of a cache of %i',

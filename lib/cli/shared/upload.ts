@@ -3,7 +3,9 @@
  * Line numbers serve as publishing ids, which makes retries and resumed runs idempotent.
  */
 
+import { KEY_REUSED } from '../../client/publish/idempotency.ts';
 import type { OutgoingMessage } from '../../client/publish/outgoing-message.ts';
+import { culprit } from '../../client/publish/publish-batch.ts';
 import { ClientError } from '../../client/shared/client-error.ts';
 import { asFields } from '../../wire/fields.ts';
 
@@ -52,7 +54,7 @@ export class Upload {
         this.through = batch.at(-1)?.number ?? this.through;
         start += batch.length;
       } catch (error) {
-        if (!isRejectedContent(error)) throw error;
+        if (!isRejectedContent(error)) throw withLine(error, batch);
         if (batch.length === 1) throw new LineError(batch[0]?.number ?? 0, { cause: error });
         // Halving finds either a batch size that the destination accepts or the first bad line.
         this.#batchMax = Math.ceil(batch.length / 2);
@@ -61,10 +63,17 @@ export class Upload {
   }
 }
 
+/** Names the line with a reused key, where other destinations have stored their share of the batch. */
+function withLine(error: unknown, batch: readonly Line[]): unknown {
+  if (!(error instanceof ClientError) || error.code !== KEY_REUSED) return error;
+  const line = batch[culprit(error, batch.length) ?? 0];
+  return new LineError(line?.number ?? 0, { cause: error });
+}
+
 function isRejectedContent(error: unknown): boolean {
   if (!(error instanceof ClientError) || error.sideEffects !== 'none') return false;
   return (
     [400, 413, 422].includes(error.status ?? 0) ||
-    ['message_too_large', 'invalid_request', 'no_route'].includes(error.code)
+    ['message_too_large', 'invalid_request', 'no_route', KEY_REUSED].includes(error.code)
   );
 }

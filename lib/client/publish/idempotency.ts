@@ -1,10 +1,13 @@
-/** Validates idempotency keys (SPEC M9, M12). */
+/** Validates idempotency keys, and reads the refusal of reused ones (SPEC M9, M12, M20). */
 import { encodeUtf8 } from '../../wire/bytes.ts';
+import { asFields } from '../../wire/fields.ts';
 import { IDEMPOTENCY_KEY_BYTES_MAX } from '../../wire/request-limits.ts';
 import type { LineEntry } from '../read/message-lines.ts';
-import { invalid } from '../shared/client-error.ts';
+import { ClientError, invalid } from '../shared/client-error.ts';
 
 const FIELD = 'idempotencyKey';
+
+export const KEY_REUSED = 'idempotency_key_reused';
 
 export function encodeIdempotencyKey(key: string | number): Uint8Array {
   // Larger numbers are rounded, so two different ids could become one key.
@@ -22,4 +25,24 @@ export function encodeIdempotencyKey(key: string | number): Uint8Array {
 
 export function isKeyed({ idempotencyKey }: LineEntry): boolean {
   return idempotencyKey !== undefined;
+}
+
+/** An error of its own for each message that a batch was refused for, by index. */
+export function reuseErrors(error: ClientError): ReadonlyMap<number, ClientError> {
+  const { code, status, details } = error;
+  const { reused, hint, request_id } = details;
+  if (!Array.isArray(reused)) return new Map();
+  return new Map(
+    reused.map(asFields).map(({ index, idempotency_key }) => [
+      Number(index),
+      new ClientError(
+        `the idempotency key ${JSON.stringify(idempotency_key)} already names a different message, so this one was not stored; give it its own key; ${hint}`,
+        {
+          code,
+          status,
+          details: { field: FIELD, reused: [{ index: 0, idempotency_key }], hint, request_id },
+        },
+      ),
+    ]),
+  );
 }

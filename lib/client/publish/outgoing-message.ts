@@ -46,8 +46,8 @@ export type OutgoingMessage<Payload = unknown> = OutgoingBody<Payload> &
     /** An explicit id for a named publisher. If used, it must be set on every message and increase. */
     readonly publishingId?: number;
     /**
-     * Makes the publish safe to repeat: a later message with this key is a duplicate, for 24 hours by default. At most 100
-     * messages of a `publish()` call can have one. It is not stored with the message.
+     * Makes the publish safe to repeat: for 24 hours by default, the same message with this key is a duplicate, and another
+     * one is refused. At most 100 messages of a `publish()` call can have one. It is not stored with the message.
      */
     readonly idempotencyKey?: string | number;
   };

@@ -3,7 +3,7 @@
 import { encodeFrame, MESSAGES_TYPE } from '../../wire/frame.ts';
 import { KEYS_PER_REQUEST_MAX, REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { encodeLines, type LineEntry, lineCount } from '../read/message-lines.ts';
-import { badAnswer, type ClientError } from '../shared/client-error.ts';
+import { badAnswer, ClientError } from '../shared/client-error.ts';
 import { type Warn, warningsOf, warnOnce } from '../shared/options.ts';
 import { isKeyed } from './idempotency.ts';
 
@@ -130,6 +130,13 @@ export function culprit(error: ClientError, count: number): number | undefined {
   const line = /^line ([0-9]{1,5})(?:\.|$)/.exec(text)?.[1];
   const index = place === undefined ? Number(line) - 1 : Number(place);
   return index >= 0 && index < count ? index : undefined;
+}
+
+/** A later rejection does not prove that an earlier attempt stored nothing. */
+export function withEffects(error: ClientError, mayBeStored: boolean): ClientError {
+  return mayBeStored
+    ? new ClientError(error.message, { ...error, sideEffects: 'possible', cause: error })
+    : error;
 }
 
 /** Warnings of messages that were skipped as duplicates and may never have been stored (SPEC D14). */

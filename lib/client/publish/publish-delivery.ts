@@ -10,6 +10,7 @@ import { pauseBeforeRetry, type Retrying } from '../transport/retry.ts';
 import { streamPath, type Transport } from '../transport/transport.ts';
 import type { PublishCombiner } from './combine-publishes.ts';
 import { isKeyed } from './idempotency.ts';
+import { keepingFirst } from './keep-first.ts';
 import {
   type BatchEntry,
   type EncodedBatch,
@@ -24,6 +25,7 @@ export interface DeliveryTarget {
   readonly epoch?: number | undefined;
   readonly fencingToken?: string | undefined;
   readonly create?: boolean | undefined;
+  readonly keepFirst?: boolean | undefined;
 }
 
 export type Delivery =
@@ -75,14 +77,24 @@ async function sendBatch(
   { body, contentType, count }: EncodedBatch & { readonly count: number },
 ): Promise<PublishAnswer> {
   const { stream, name, epoch, fencingToken, create } = target;
-  const { bytes } = await transport.exchange({
-    method: 'POST',
-    path: `${streamPath(stream)}/messages`,
-    query: { publisher: name, epoch, fencing_token: fencingToken, create: create || undefined },
-    headers: { 'content-type': contentType },
-    body,
-    signal,
-  });
+  const query = {
+    publisher: name,
+    epoch,
+    fencing_token: fencingToken,
+    create: create || undefined,
+  };
+  const { bytes } = await keepingFirst(
+    (kept) =>
+      transport.exchange({
+        method: 'POST',
+        path: `${streamPath(stream)}/messages`,
+        query: { ...query, ...kept },
+        headers: { 'content-type': contentType },
+        body,
+        signal,
+      }),
+    target,
+  );
   try {
     return parsePublishAnswer(bytes, count, warn);
   } catch (cause) {

@@ -12,8 +12,9 @@ import { mapBatch } from './batch-place.ts';
 import { CallOrder } from './call-order.ts';
 import { sendPublish, withoutDeadLetters } from './combine-publishes.ts';
 import { encodeIdempotencyKey, isKeyed } from './idempotency.ts';
+import { keepingFirst } from './keep-first.ts';
 import { type OutgoingMessage, prepareMessage } from './outgoing-message.ts';
-import { type BatchEntry, reportPublishWarnings } from './publish-batch.ts';
+import { type BatchEntry, reportPublishWarnings, withEffects } from './publish-batch.ts';
 
 export type OutgoingMessages<Payload = unknown> =
   OutgoingMessage<Payload> | readonly OutgoingMessage<Payload>[];
@@ -31,8 +32,10 @@ export interface BatchOptions {
   readonly keepDuplicates?: boolean;
   /** For a named publisher of a stream or super stream, with no messages: raises its highest id to this value. */
   readonly skipThrough?: number;
-  /** Identifies the whole call, of any size: a later call with this key stores nothing. Its messages cannot have their own. */
+  /** Identifies the whole call, of any size: a repeat with this key stores nothing. Its messages cannot have their own. */
   readonly idempotencyKey?: string | number;
+  /** A message with a known idempotency key is a duplicate even if it differs from the first. Otherwise the call rejects with `idempotency_key_reused`. */
+  readonly keepFirst?: boolean;
   /** Rejects the call with its reason. Messages that have been sent may still be stored. */
   readonly signal?: AbortSignal;
 }
@@ -51,6 +54,8 @@ interface PublishRequest<Result> {
   readonly query?: ClientRequest['query'];
   /** The request has no condition, and goes to one stream or queue. */
   readonly mayShare?: boolean;
+  /** The request can have several destinations, which succeed or fail independently. */
+  readonly isRouted?: boolean;
   /** Throws if a 2xx response is incomplete or reports a failed destination. */
   check(result: Result): void;
 }
@@ -66,7 +71,7 @@ function callOrderOf(transport: object): CallOrder {
 
 export async function publishRequest<Result>(
   { tools, path }: Resource,
-  { messages, options, schema, query, mayShare, check }: PublishRequest<Result>,
+  { messages, options, schema, query, mayShare, isRouted, check }: PublishRequest<Result>,
 ): Promise<Result> {
   const { transport, retrying, warn } = tools;
   const given = [messages].flat();
@@ -92,10 +97,13 @@ export async function publishRequest<Result>(
     signal,
   };
   const combiner = isCombinable(mayShare, call.query) ? tools.combiner : undefined;
-  const send = (isLast: boolean) => {
-    const attempt = isLast ? call : withoutDeadLetters(call);
-    return combiner?.publish(attempt) ?? sendPublish(transport, attempt);
-  };
+  const keeping = { keepFirst: options.keepFirst, isRouted, isRepeatable };
+  const send = (isLast: boolean) =>
+    keepingFirst((kept) => {
+      const whole = { ...call, query: { ...call.query, ...kept } };
+      const attempt = isLast ? whole : withoutDeadLetters(whole);
+      return combiner?.publish(attempt) ?? sendPublish(transport, attempt);
+    }, keeping);
   const turn =
     schema &&
     callOrderOf(transport).turn(
@@ -114,10 +122,9 @@ export async function publishRequest<Result>(
       return result;
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      // A later rejection does not prove that an earlier attempt stored nothing.
       mayBeStored ||= error.sideEffects === 'possible' || error.code === 'bad_answer';
       const isSafe = isRepeatable || !mayBeStored;
-      if (!isSafe || !error.retryable || isLast) throw finalError(error, mayBeStored);
+      if (!isSafe || !error.retryable || isLast) throw withEffects(error, mayBeStored);
       await pause(retrying, { error, failures }, signal);
     }
   }
@@ -150,12 +157,6 @@ function retryRules(
     isRepeatable: hasKeys || publisher !== undefined,
     pause: hasKeys ? pauseTogether : pauseBeforeRetry,
   };
-}
-
-function finalError(error: ClientError, mayBeStored: boolean): ClientError {
-  return mayBeStored
-    ? new ClientError(error.message, { ...error, sideEffects: 'possible', cause: error })
-    : error;
 }
 
 function signalOf({ signal }: BatchOptions, clientSignal: AbortSignal): AbortSignal {

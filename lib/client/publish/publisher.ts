@@ -8,7 +8,7 @@ import { ClientError, invalid } from '../shared/client-error.ts';
 import { checkOutgoing, requireSchema, type Schema, type SchemaOptions } from '../shared/schema.ts';
 import { pauseBeforeRetry } from '../transport/retry.ts';
 import { CallOrder } from './call-order.ts';
-import { isKeyed } from './idempotency.ts';
+import { isKeyed, KEY_REUSED, reuseErrors } from './idempotency.ts';
 import { type OutgoingMessage, prepareMessage } from './outgoing-message.ts';
 import { type BatchEntry, culprit, knownByIds, outcomes, type Published } from './publish-batch.ts';
 import { PublishBuffer, type PublishEntry } from './publish-buffer.ts';
@@ -30,6 +30,8 @@ export interface PublisherOptions extends DeliveryTarget {
   readonly fencingToken?: string;
   /** Creates the stream with the first message when it is missing. */
   readonly create?: boolean;
+  /** A message with a known idempotency key is a duplicate even if it differs from the first. Otherwise it rejects with `idempotency_key_reused`. */
+  readonly keepFirst?: boolean;
   /** How long an idle publisher waits to fill a batch. 0 by default. */
   readonly lingerMs?: number;
   /** Messages per request. The default and maximum is 10,000. A lower limit of the stream or a proxy is found by itself. */
@@ -225,8 +227,10 @@ export class Publisher<Input = unknown> implements AsyncDisposable {
         isRepeat = true;
         continue;
       }
-      const others = this.#concludeOrRemoveCulprit(delivery, part);
-      if (others.length > 0) parts.unshift(others);
+      const others = this.#concludeOrRemoveCulprits(delivery, part);
+      if (others.length === 0) continue;
+      parts.unshift(others);
+      isRepeat ||= delivery.kind === 'unknown';
     }
   }
 
@@ -252,15 +256,18 @@ export class Publisher<Input = unknown> implements AsyncDisposable {
     return isSafe && isTooLarge && batch.length > 1;
   }
 
-  /** Returns the messages to resend, if one invalid message failed the batch. */
-  #concludeOrRemoveCulprit(
+  /** Returns the messages to resend, if others failed the batch. */
+  #concludeOrRemoveCulprits(
     delivery: Delivery,
     batch: readonly PublishEntry[],
   ): readonly PublishEntry[] {
-    const index = delivery.kind === 'refused' ? culprit(delivery.error, batch.length) : undefined;
-    if (index === undefined) this.#conclude(delivery, batch);
-    else if (delivery.kind === 'refused') batch[index]?.reject(delivery.error);
-    return index === undefined ? [] : batch.toSpliced(index, 1);
+    const culprits = culpritsOf(delivery, batch.length);
+    if (culprits.size === 0) {
+      this.#conclude(delivery, batch);
+      return [];
+    }
+    for (const [index, error] of culprits) batch[index]?.reject(error);
+    return batch.filter((_, index) => !culprits.has(index));
   }
 
   #conclude(delivery: Delivery, entries: readonly PublishEntry[]): void {
@@ -287,6 +294,15 @@ export class Publisher<Input = unknown> implements AsyncDisposable {
     for (const { reject } of unsent) reject(notSent(error));
     this.#buffer.release(unsent);
   }
+}
+
+/** The errors of the messages that failed a batch, by index. Only a batch that is safe to repeat gets a refusal after a lost response. */
+function culpritsOf(delivery: Delivery, count: number): ReadonlyMap<number, ClientError> {
+  if (delivery.kind === 'answered') return new Map();
+  const { kind, error } = delivery;
+  if (error.code === KEY_REUSED) return reuseErrors(error);
+  const index = kind === 'refused' ? culprit(error, count) : undefined;
+  return new Map(index === undefined ? [] : [[index, error]]);
 }
 
 function notSent(cause: ClientError): ClientError {

@@ -146,7 +146,13 @@ export class Exchange {
   ): Promise<ExchangePublished> {
     const options = normalize.exchangeBatch(batch);
     const query = { mandatory: options.mandatory === true ? undefined : options.mandatory };
-    return await publishRequest(this.#resource, { messages, options, query, check });
+    return await publishRequest(this.#resource, {
+      messages,
+      options,
+      query,
+      isRouted: true,
+      check,
+    });
   }
 }
 

@@ -181,7 +181,7 @@ export class SuperStream<Payload = unknown, Input = Payload> extends Handlers<Pa
     batch: SuperStreamPublishOptions = {},
   ): Promise<readonly PartitionPublished[]> {
     const options = normalize.routedBatch(batch);
-    const request = { messages, options, schema: this.schema, check };
+    const request = { messages, options, schema: this.schema, isRouted: true, check };
     const { partitions } = await publishRequest(this.#resource, request);
     return partitions.map(published);
   }

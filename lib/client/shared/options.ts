@@ -163,7 +163,7 @@ const PAGES =
 const START = `${PAGES} from consumer commit generation track onFuture ifStreamId sourceId newest`;
 const MEMBER = 'member max lease onLost onGap signal';
 const BATCH =
-  'publisher firstId=publishing_id epoch copied keepDuplicates skipThrough idempotencyKey signal';
+  'publisher firstId=publishing_id epoch copied keepDuplicates skipThrough idempotencyKey keepFirst signal';
 
 const NACK = 'delay retryAfter pauseKey terminal reason errorType';
 const NACK_SPELLINGS = spellingsOf(NACK);
@@ -182,7 +182,7 @@ export const normalize = {
   polling: accepting('polling', 'mode maxIntervalMs'),
   publisher: accepting(
     'publisher',
-    'stream name=publisher epoch firstId=publishing_id fencingToken create lingerMs maxBatch bufferBytes requestsInFlight schema',
+    'stream name=publisher epoch firstId=publishing_id fencingToken create keepFirst lingerMs maxBatch bufferBytes requestsInFlight schema',
   ),
   message: accepting(
     'message',

@@ -29,6 +29,7 @@ const REASON_LENGTH_MAX = 200;
 const HINT_WORDS: readonly (readonly [http: string, client: string])[] = [
   ['create it with PUT', 'create it with declare()'],
   ['?create=true', '{ create: true }'],
+  ['add ?keep_first=true', 'pass { keepFirst: true }'],
   ['set one with PUT', 'set one with push.set()'],
   ['with PATCH', 'with update()'],
   ['POST …/seek', 'seek()'],

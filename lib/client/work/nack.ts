@@ -1,8 +1,10 @@
 /** Nack options, and the error that a handler throws to set them (SPEC S7). */
 
 import { asFields } from '../../wire/fields.ts';
+import { KEY_REUSED } from '../publish/idempotency.ts';
 import type { Duration } from '../resources/group-settings.ts';
 import { markClass } from '../shared/class-mark.ts';
+import { ClientError } from '../shared/client-error.ts';
 import { requireKnownNack } from '../shared/options.ts';
 import { wholeTime } from '../shared/whole-times.ts';
 import { withRetryAfter } from './retry-after.ts';
@@ -73,12 +75,20 @@ function reasonOf(thrown: unknown): string {
   return text.startsWith('[object ') ? String(asFields(thrown)['message'] || text) : text;
 }
 
+/** No retry gets past a reused idempotency key (SPEC M21). */
+function optionsOf(thrown: unknown): NackOptions | undefined {
+  if (thrown instanceof Nack) return withRetryAfter({ ...thrown.options });
+  return thrown instanceof ClientError && thrown.code === KEY_REUSED
+    ? { terminal: true }
+    : undefined;
+}
+
 /** Never throws, whatever a handler threw. */
 export function rejectionOf(thrown: unknown): Rejection {
   try {
     const reason = reasonOf(thrown);
     const errorType = isError(thrown) ? errorTypeOf(thrown) : undefined;
-    const options = thrown instanceof Nack ? withRetryAfter({ ...thrown.options }) : undefined;
+    const options = optionsOf(thrown);
     const copy = JSON.parse(JSON.stringify({ ...options, reason, errorType }));
     // The copy has null for a delay that is not finite, which would hide it from the warning.
     return typeof options?.delay === 'number' ? { ...copy, delay: options.delay } : copy;

@@ -26,6 +26,7 @@ import {
   NO_KEYS,
   NOTHING_KEYED,
   type RecordedKey,
+  type ReusedKey,
 } from './idempotency.ts';
 import { type Offset, offset } from './ids.ts';
 import {
@@ -135,6 +136,11 @@ export type AppendOutcome =
       /** Indexes of the messages that are duplicates, if any. */
       readonly repeated?: readonly number[];
     }
+  | {
+      readonly kind: 'reject';
+      readonly code: 'idempotency_key_reused';
+      readonly reused: readonly ReusedKey[];
+    }
   | { readonly kind: 'reject'; readonly code: 'fenced' }
   | { readonly kind: 'reject'; readonly code: 'publisher_fenced'; readonly epoch: number }
   | { readonly kind: 'reject'; readonly code: 'offset_mismatch'; readonly next: Offset };
@@ -205,6 +211,9 @@ function decideAppend(
 
   const duplicatePrefix = verdict?.kind === 'new' ? verdict.duplicates : 0;
   const keyed = repeatedKeys(state, keys, { command, from: duplicatePrefix });
+  const { reused } = keyed;
+  if (reused.length > 0)
+    return unchanged({ kind: 'reject', code: 'idempotency_key_reused', reused }, state, record);
   const messages = without(carried.messages, keyed.repeats).filter(
     ({ index }) => index >= duplicatePrefix,
   );

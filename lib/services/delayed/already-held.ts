@@ -5,7 +5,13 @@
 import { type DelayedId, delayedIdPrefix, dueMsOf } from '../../core/delayed/delayed-id.ts';
 import type { DelayTarget } from '../../core/delayed/delayed-message.ts';
 import type { Delay } from '../../core/log/append.ts';
-import { hasKey, KEYS_PER_REQUEST_MAX, keyAt, keysOf } from '../../core/log/idempotency.ts';
+import {
+  hasKey,
+  identityAt,
+  KEYS_PER_REQUEST_MAX,
+  keyAt,
+  keysOf,
+} from '../../core/log/idempotency.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { Append } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
@@ -63,10 +69,11 @@ async function findOriginals(
   if (state === undefined) return [];
   const windowMs = effectiveSettings(state.settings).idempotency_window;
   const recorded = await components.log.findKeys(stream, keysOf(idempotency));
+  const recordOf = (key: string | undefined) => recorded.find((one) => one.key === key);
   const searches = new Map<string, Search>();
   for (const repeat of repeats) {
-    const key = keyAt(idempotency, repeat.index);
-    const record = recorded.find((one) => one.key === key);
+    const { index } = repeat;
+    const record = recordOf(identityAt(idempotency, index)) ?? recordOf(keyAt(idempotency, index));
     if (record === undefined) continue;
     const firstMs = record.expiresMs - windowMs;
     const dueMs = dueMsOf(repeat.id);

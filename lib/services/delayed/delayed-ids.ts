@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { type DelayedId, delayedId } from '../../core/delayed/delayed-id.ts';
-import { type Idempotency, keyAt } from '../../core/log/idempotency.ts';
+import { type Idempotency, identityAt } from '../../core/log/idempotency.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 
@@ -22,7 +22,7 @@ const TAG_STEP = 2n ** 24n;
 
 /** The last digits of the id of a message with an idempotency key, by which a repeat finds it (SPEC M11). */
 export function keyTag(idempotency: Idempotency | undefined, index: number): bigint | undefined {
-  const key = keyAt(idempotency, index);
+  const key = identityAt(idempotency, index);
   if (key === undefined) return undefined;
   const position = idempotency?.kind === 'request' ? BigInt(index) : 0n;
   return (tagOf(createHash('sha256').update(key).digest('hex')) + position * TAG_STEP) % TAGS;

@@ -14,7 +14,7 @@ import {
 import type { RecordClaim } from '../../core/exchanges/routing-record.ts';
 import type { Delay } from '../../core/log/append.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
-import { type Idempotency, idempotencyAmong } from '../../core/log/idempotency.ts';
+import { type Idempotency, idempotencyAmong, type ReusedKey } from '../../core/log/idempotency.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import { publicKind } from '../../core/queues/queue.ts';
 import type { Batch } from '../../ports/log-store.ts';
@@ -28,6 +28,7 @@ import {
   publishResultOf,
   rejectionError,
 } from '../publish/publish-messages.ts';
+import { keysReusedInPart } from '../publish/reused-keys.ts';
 import { type QueueAppend, withExchange } from '../queues/append-to-queue.ts';
 import { appendPublished } from '../queues/publish-to-queue.ts';
 import type { LogError } from '../shared/log-error.ts';
@@ -60,7 +61,12 @@ export type DestinationOutcome =
       readonly overflow?: readonly number[];
     }
   /** The stream rejected the append. An unchanged retry would be rejected too. */
-  | { readonly kind: 'rejected'; readonly reason: LogError }
+  | {
+      readonly kind: 'rejected';
+      readonly reason: LogError;
+      /** Set if they are the reason. Their indexes refer to the request. */
+      readonly reused?: readonly ReusedKey[];
+    }
   /** The store failed. */
   | { readonly kind: 'failed'; readonly error: unknown }
   | { readonly kind: 'gone' }
@@ -299,6 +305,7 @@ function destinationOutcome(
   }
   if (outcome.code === 'stream_not_found') return { kind: 'gone' };
   if (outcome.code === 'record_changed') return { kind: 'changed' };
+  if (outcome.code === 'idempotency_key_reused') return refusedKeys(outcome.reused, sending);
   const { code } = outcome;
   // The error must name the message's index in the client's request.
   const placed =
@@ -306,6 +313,13 @@ function destinationOutcome(
       ? { ...outcome, index: sending.indexes[outcome.index] ?? outcome.index }
       : outcome;
   return { kind: 'rejected', reason: rejectionError(placed, request) };
+}
+
+function refusedKeys(own: readonly ReusedKey[], { indexes }: DestinationBatch): DestinationOutcome {
+  const reused = own.map((one) =>
+    one.index === undefined ? one : { ...one, index: indexes[one.index] ?? one.index },
+  );
+  return { kind: 'rejected', reason: keysReusedInPart(reused), reused };
 }
 
 /** Prefers a failure that may have had side effects. */

@@ -351,6 +351,7 @@ function publishMetrics(meter: Meter) {
       publisher_fenced: rejected.with({ code: 'publisher_fenced' }),
       offset_mismatch: rejected.with({ code: 'offset_mismatch' }),
       queue_full: rejected.with({ code: 'queue_full' }),
+      idempotency_key_reused: rejected.with({ code: 'idempotency_key_reused' }),
       invalid_request: rejected.with({ code: 'invalid_request' }),
       too_many_messages: rejected.with({ code: 'too_many_messages' }),
     },

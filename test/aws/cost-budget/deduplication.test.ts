@@ -4,7 +4,7 @@ import { deduplicationUsage } from '../../../lib/cli/cost/deduplication-usage.ts
 import { OPERATION_UNITS } from '../../../lib/cli/cost/operation-units.ts';
 import { volumeOf } from '../../../lib/cli/cost/volume.ts';
 import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
-import { batchWith } from '../../support/batches.ts';
+import { batchWith, DIGEST } from '../../support/batches.ts';
 import {
   appendTo,
   type CountedStore,
@@ -69,7 +69,10 @@ test('a publish takes one unit again after the setting was removed', async () =>
 
 const withKeys = (...values: readonly number[]) => ({
   ...carrying(...values),
-  idempotency: { kind: 'messages', keys: values.map((key, index) => ({ index, key: `${key}` })) },
+  idempotency: {
+    kind: 'messages',
+    keys: values.map((key, index) => ({ index, key: `${key}`, digest: DIGEST })),
+  },
 });
 
 /** The mean units of a publish, once the cache is full. */

@@ -219,6 +219,20 @@ function testBeside() {
     }
   });
 
+  test('U1 M16: the digest of a key is kept in the journal and in its item, beside the older build', async () => {
+    const publish = (server, key, text) =>
+      call(server, 'POST streams/digests/messages?create=true', {
+        messages: [{ text, idempotency_key: key }],
+      });
+    for (const key of range(40)) await publish(newer, key, 'first');
+
+    for (const key of [0, 39]) {
+      for (const server of [older, newer])
+        expect(await publish(server, key, 'first')).toMatchObject({ duplicates: 1 });
+      await expect(publish(newer, key, 'second')).rejects.toThrow('idempotency_key_reused');
+    }
+  });
+
   test('U1 K16: each build serves the retries that the other left for keys', async () => {
     await (await leaveRetries([newer, older], 'mixed'))([older, newer]);
     await (await leaveRetries([newer], 'newer'))([older]);

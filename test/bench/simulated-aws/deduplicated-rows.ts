@@ -6,7 +6,7 @@ import { publishMessages } from '../../../lib/services/publish/publish-messages.
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
-import { batchWith } from '../../support/batches.ts';
+import { batchWith, DIGEST } from '../../support/batches.ts';
 import { sendAtRandom } from './arrivals.ts';
 import { createFleet } from './fleet.ts';
 
@@ -79,7 +79,7 @@ async function prepare({ seed, protection, kind = 'stream', bytes = 256, delayMs
   const idle = [];
   async function publish(ids) {
     const instance = idle.pop() ?? fleet.instance(fleet.connect());
-    const keys = ids.map((key, index) => ({ index, key }));
+    const keys = ids.map((key, index) => ({ index, key, digest: DIGEST }));
     const request = {
       batch: batchWith(...ids.map((id) => [body, { id }])),
       ...(delayMs && { delayed: ids.map((_, index) => ({ index, field: 'delay_ms', delay })) }),

@@ -1,7 +1,9 @@
 /** Loads of delayed messages on a stage, beside a quiet stream of the first shard. A load throws if it breaks a guarantee. */
+
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { listDelayed } from '../../../lib/services/delayed/list-delayed.ts';
 import { cancelSelected, scanDelayed } from '../../../lib/services/delayed/select-delayed.ts';
+import { DIGEST } from '../../support/batches.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { sendAtRandom } from './arrivals.ts';
@@ -67,7 +69,9 @@ export async function steady(stage, load) {
   const delayMs = delaySeconds * SECOND_MS;
   async function send(index: number, random: () => number) {
     const isCancelled = random() < cancelledShare;
-    const idempotency = load.hasKeys ? { kind: 'request', key: `key-${index}` } : undefined;
+    const idempotency = load.hasKeys
+      ? { kind: 'request', key: `key-${index}`, digest: DIGEST }
+      : undefined;
     const dueTimes = new Array(size).fill(clock.nowMs() + delayMs);
     const receipts = await delays.publish(index, dueTimes, idempotency);
     if (!isCancelled) return;

@@ -1,9 +1,11 @@
 /** The latency and price of single events on one stream, each with a key and an idempotency key. */
+
 import { backoffMs, RETRY_DEFAULTS } from '../../../lib/client/transport/retry.ts';
 import type { AutoExpress } from '../../../lib/core/log/auto-express-setting.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { DIGEST } from '../../support/batches.ts';
 import { type Arrivals, sendAtRandom } from './arrivals.ts';
 import { percentiles } from './push-rows.ts';
 import { perMillion, spent } from './single-rows.ts';
@@ -69,7 +71,10 @@ function eventRequest(index: number, random: () => number) {
     contentType: 'application/octet-stream',
     key: Buffer.from(`k${Math.floor(100_000 * random())}`),
   };
-  const idempotency = { kind: 'messages', keys: [{ index: 0, key: `event/${index}` }] };
+  const idempotency = {
+    kind: 'messages',
+    keys: [{ index: 0, key: `event/${index}`, digest: DIGEST }],
+  };
   return { stream: 'events', batch: encodeBatch([event], true), idempotency };
 }
 

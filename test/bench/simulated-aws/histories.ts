@@ -1,4 +1,5 @@
 /** Builds histories of events with keys on the fleet model, without latency, and reads them as the client does. */
+
 import { createCipheriv } from 'node:crypto';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import type { Components } from '../../../lib/services/components.ts';
@@ -7,6 +8,7 @@ import { readMessages } from '../../../lib/services/read/read-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { PACKING_LIMITS } from '../../../lib/stores/aws/segments/pack-segment.ts';
+import { DIGEST } from '../../support/batches.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { createFleet } from './fleet.ts';
 
@@ -90,7 +92,10 @@ export function createHistory({
     const { components } = fleet.open({ table, objects, autoExpress });
     await declare();
     for (let at = 0; at < count; at++) {
-      const idempotency = { kind: 'messages', keys: [{ index: 0, key: `event/${at}` }] };
+      const idempotency = {
+        kind: 'messages',
+        keys: [{ index: 0, key: `event/${at}`, digest: DIGEST }],
+      };
       await publish(components, at % 64 === 0 ? { idempotency } : {});
       if (at % 16 === 0) await fleet.sleep(80);
     }

@@ -1,8 +1,10 @@
 /** Events of 256 B arrive at random while consumers handle them. A lost, repeated or reordered event fails the run. */
+
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { DIGEST } from '../../support/batches.ts';
 import { percentiles } from '../load.ts';
 import { runTicking } from './api-function.ts';
 import { sendAtRandom } from './arrivals.ts';
@@ -180,7 +182,7 @@ class LiveRun {
     const records = events.map((event) => eventRecord(event, random, this.#load.bytes));
     const keys = events
       .slice(0, idempotencyKeys)
-      .map(({ id }, index) => ({ index, key: `event-${id}` }));
+      .map(({ id }, index) => ({ index, key: `event-${id}`, digest: DIGEST }));
     const idempotency = { kind: 'messages', keys };
     const request = {
       batch: encodeBatch(records, true),

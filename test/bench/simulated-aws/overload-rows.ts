@@ -2,6 +2,7 @@
  * A tenfold spike of one minute, on a table that is provisioned for 1.4 times the steady load. Single messages of 256 B
  * arrive at random, and a failed publish is not repeated. The rows give the minutes until failures and backlog have ended.
  */
+
 import { hash } from 'node:crypto';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { queueReference } from '../../../lib/services/groups/load-group.ts';
@@ -11,6 +12,7 @@ import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { DIGEST } from '../../support/batches.ts';
 import { sendAtRandom } from './arrivals.ts';
 import { declare, setFunction } from './push-rows.ts';
 import { createStage, type Stage } from './stage.ts';
@@ -118,7 +120,9 @@ class Traffic {
     const delay = { kind: 'after', ms: DELAY_MS };
     const request = {
       batch: encodeBatch([{ body, key, contentType: 'application/octet-stream' }], true),
-      ...(isKeyed && { idempotency: { kind: 'messages', keys: [{ index: 0, key: id }] } }),
+      ...(isKeyed && {
+        idempotency: { kind: 'messages', keys: [{ index: 0, key: id, digest: DIGEST }] },
+      }),
       ...(isDelayed && { delayed: [{ index: 0, field: 'delay_ms', delay }] }),
     };
     const ms = await this.#stage.request((api) =>

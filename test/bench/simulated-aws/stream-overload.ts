@@ -1,6 +1,6 @@
 /** One stream gets more single publishes than its item can take, and then a load below its ceiling. Nothing is retried. */
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
-import { batchOf } from '../../support/batches.ts';
+import { batchOf, DIGEST } from '../../support/batches.ts';
 import { sendAtRandom } from './arrivals.ts';
 import { createStage } from './stage.ts';
 
@@ -16,7 +16,10 @@ export async function measureStreamOverload({ seed, rate, peak, hasIdempotencyKe
   const refusedMs: number[] = [];
   let sent = 0;
   async function publish() {
-    const idempotency = { kind: 'messages', keys: [{ index: 0, key: `${sent++}` }] };
+    const idempotency = {
+      kind: 'messages',
+      keys: [{ index: 0, key: `${sent++}`, digest: DIGEST }],
+    };
     const sentMs = stage.clock.elapsedMs();
     const ms = await stage.request((api) =>
       publishMessages(api, { ...request, ...(hasIdempotencyKeys && { idempotency }) }),

@@ -1,4 +1,5 @@
 /** Reads of the active segment through the client, on new instances of the API function, while `maintain` runs on its schedule. */
+
 import { randomFillSync } from 'node:crypto';
 import { AWS_PRICES } from '../../../lib/cli/cost/prices.ts';
 import { STAGE } from '../../../lib/cli/cost/varve-bill.ts';
@@ -8,6 +9,7 @@ import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { DIGEST } from '../../support/batches.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { createApiFunction, runTicking } from './api-function.ts';
 import { handleWith, setFunction } from './push-rows.ts';
@@ -36,7 +38,10 @@ function createLog(seed: number) {
       contentType: 'application/octet-stream',
       key: Buffer.from(key),
     }));
-    const idempotency = { kind: 'messages', keys: [{ index: 0, key: `event/${published}` }] };
+    const idempotency = {
+      kind: 'messages',
+      keys: [{ index: 0, key: `event/${published}`, digest: DIGEST }],
+    };
     const more = published % 64 === 0 && size === 1 ? { idempotency } : {};
     await publishMessages(api, { stream: 's', batch: encodeBatch(events, true), ...more });
     for (const key of keys) note(key);

@@ -43,13 +43,11 @@ async function bound(api, settings, streams = ['s']) {
 }
 
 describe('on a stream', () => {
-  test('M9 M10: a repeat is a duplicate whatever its body, and the key is not stored', async ({
-    api,
-  }) => {
+  test('M9 M10: a repeat is a duplicate, and the key is not stored', async ({ api }) => {
     await post(api, S, keyed(['a']));
     const messages = [
       { text: 'b' },
-      { text: 'other', idempotency_key: 'a' },
+      { text: 'a', idempotency_key: 'a' },
       { text: 'b', idempotency_key: null },
     ];
 

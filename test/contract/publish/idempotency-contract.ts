@@ -16,7 +16,7 @@ import {
 import { carrying, keyed, remembering } from './value-steps.ts';
 
 const whole = (key: string): { idempotency: Idempotency } => ({
-  idempotency: { kind: 'request', key },
+  idempotency: { kind: 'request', key, digest: 1 },
 });
 
 export function describeIdempotency({ ports, restart, maintain }: Subject): void {
@@ -73,6 +73,40 @@ export function describeIdempotency({ ports, restart, maintain }: Subject): void
         { kind: 'duplicate', duplicates: 1 },
       ]);
     });
+
+    test.each([0, 0xffff_ffff])(
+      'M16: the digest %i outlasts other keys and a restart, and refuses any other',
+      async (digest) => {
+        await createStream(ports());
+        const sent = (key: string, rest: object = {}) =>
+          append([key], { idempotency: { kind: 'request', key, digest, ...rest } });
+        await publish(ports(), sent('old'));
+        await publish(ports(), keyed(Array.from({ length: 100 }, (_, at) => `${at}`)));
+        await publish(ports(), sent('new'));
+        await maintain();
+        await restart();
+
+        expect(await publish(ports(), keyed(['other', 'old', 'new']))).toEqual([
+          {
+            kind: 'reject',
+            code: 'idempotency_key_reused',
+            reused: [
+              { index: 1, key: 'old' },
+              { index: 2, key: 'new' },
+            ],
+          },
+        ]);
+        const both = { digest: 1, onReuse: 'keep_both' };
+        expect(await kinds(sent('old'), sent('new'), keyed(['other']), sent('old', both))).toEqual([
+          'duplicate',
+          'duplicate',
+          'stored',
+          'stored',
+        ]);
+        await restart();
+        expect(await kinds(sent('old', both))).toEqual(['duplicate']);
+      },
+    );
 
     test('M9: a refused publish records nothing', async () => {
       await createStream(ports());

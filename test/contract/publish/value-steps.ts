@@ -20,7 +20,7 @@ export function carrying(
 
 /** Each body is its message's idempotency key. */
 export function keyed(keys: readonly string[], rest: Partial<Append> = {}): Append {
-  const own = keys.map((key, index) => ({ index, key }));
+  const own = keys.map((key, index) => ({ index, key, digest: 1 }));
   return append(keys, { idempotency: { kind: 'messages', keys: own }, ...rest });
 }
 

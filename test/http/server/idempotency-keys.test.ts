@@ -34,7 +34,7 @@ test('M9: a key in UTF-8 is the same in a header on every path, and in a message
     rawPath,
     rawQueryString,
     headers: { host: '127.0.0.1', 'varve-idempotency-key': key },
-    body: 'lambda',
+    body: 'same',
     requestContext: { http: { method: 'POST' } },
   };
   const context = { awsRequestId: 'r', getRemainingTimeInMillis: () => 60_000 };
@@ -43,13 +43,15 @@ test('M9: a key in UTF-8 is the same in a header on every path, and in a message
   expect(createRecognizer(api.http)({ method: 'POST', url: PATH, rawHeaders })).toMatchObject({
     idempotencyKey: 'k',
   });
-  expect(await post('fast', headers)).toMatchObject({ stored: 1 });
+  expect(await post('same', headers)).toMatchObject({ stored: 1 });
   expect([
-    await post('fast', headers),
-    await post('general', { ...headers, origin: ORIGIN }),
+    await post('same', headers),
+    await post('same', { ...headers, origin: ORIGIN }),
     JSON.parse((await lambda.buffer(event, context)).body),
     (
-      await api.call(`POST ${PATH}`, { body: { messages: [{ text: '', idempotency_key: key }] } })
+      await api.call(`POST ${PATH}`, {
+        body: { messages: [{ text: 'same', idempotency_key: key }] },
+      })
     ).json(),
   ]).toMatchObject(Array(4).fill({ stored: 0, duplicates: 1 }));
 });

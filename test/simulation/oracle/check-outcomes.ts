@@ -2,6 +2,7 @@
 import type { CommitOutcome } from '../../../lib/core/log/commit-batch.ts';
 import type { LogStore } from '../../../lib/ports/log-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { areReused } from './check-keys.ts';
 import { checkDuplicateValues } from './check-values.ts';
 import type { Oracle, Request } from './oracle.ts';
 import type { CheckedAppend, PublishCall } from './publish-call.ts';
@@ -134,6 +135,15 @@ function checkRefused(oracle: Oracle, answered: Answered, outcome: Outcome<'reje
     return;
   }
   const tails = oracle.tailsSince(append.stream, call.begunAt);
+  if (outcome.code === 'idempotency_key_reused') {
+    const logs = tails.map((tail) => tail && oracle.stored.incarnation(tail.streamId).log);
+    demand(
+      logs.some((log) => areReused(log, append, outcome.reused)),
+      'REFUSED_FOR_NOTHING',
+      what,
+    );
+    return;
+  }
   const wasRight = tails.some((tail) => {
     const isOther = append.ifStreamId !== undefined && append.ifStreamId !== tail?.streamId;
     if (outcome.code === 'stream_not_found') return tail === undefined || isOther;

@@ -2,6 +2,7 @@
  * An append-only record of an incarnation's commits, written when each takes effect. All stored data and responses
  * must agree with it.
  */
+import type { KeyRecord } from '../../../lib/core/log/idempotency.ts';
 import type { PublisherName } from '../../../lib/core/log/ids.ts';
 import type { TailRef } from '../../../lib/stores/format/tail-ref.ts';
 import type { MessageId } from './message-body.ts';
@@ -46,8 +47,8 @@ export class TrueLog {
   readonly publishers = new Map<PublisherName, LoggedPublisher>();
   /** The deduplication values, oldest first. */
   readonly values: LoggedValue[] = [];
-  /** The latest expiry of each idempotency key. */
-  readonly keys = new Map<string, number>();
+  /** Every record of each idempotency key, oldest first. */
+  readonly keys = new Map<string, KeyRecord[]>();
 
   get next(): number {
     return this.messages.length;

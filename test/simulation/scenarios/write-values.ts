@@ -54,12 +54,21 @@ function request(stage: Stage): Request {
 
 function keyedRequest(stage: Stage): Request {
   const { values, ...rest } = request(stage);
-  const keys = values.flatMap((key, index) => (key === undefined ? [] : { index, key }));
-  const isWhole = keys.length === 0 || stage.chance.percent(20);
+  const { chance } = stage;
+  const keys = values.flatMap((key, index) =>
+    key === undefined ? [] : { index, key, digest: someDigest(stage) },
+  );
+  const isWhole = keys.length === 0 || chance.percent(20);
   const idempotency = isWhole
-    ? { kind: 'request', key: keys[0]?.key ?? 'A' }
+    ? { kind: 'request', key: keys[0]?.key ?? 'A', digest: someDigest(stage) }
     : { kind: 'messages', keys };
-  return { ...rest, idempotency };
+  const onReuse = chance.percent(30) ? 'keep_first' : undefined;
+  return { ...rest, idempotency: { ...idempotency, onReuse } };
+}
+
+/** Most messages with one key are the same. */
+function someDigest({ chance }: Stage): number {
+  return chance.percent(15) ? 1 : 0;
 }
 
 /** At first most keys are new, so that spills overlap. Later batches repeat the keys of those spills. */
@@ -68,6 +77,7 @@ function keyedBatch(stage: Stage): Request {
   const keys = Array.from({ length: BATCH_KEYS }, (_, index) => ({
     index,
     key: `${first + index}`,
+    digest: first + index,
   }));
   const idempotency = { kind: 'messages', keys };
   return { stream: stage.stream(), count: BATCH_KEYS, idempotency, timeMs: stage.nowMs() };

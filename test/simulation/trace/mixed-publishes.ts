@@ -207,7 +207,7 @@ function someAppend(stage: Stage, { clock }: Process) {
     timeMs,
     ...(chance.percent(40) && { createAs: chance.hex128() }),
     ...(has('publisher') && { publisher: somePublisher(pick(...PUBLISHERS)) }),
-    ...(has('key') && { idempotency: { kind: 'request', key: `${chance.below(30)}` } }),
+    ...(has('key') && { idempotency: { kind: 'request', key: `${chance.below(30)}`, digest: 0 } }),
     ...(has('delay') && { delays: messages.slice(0, pick(1, messages.length)).map(someDelay) }),
     ...(has('record') && { records: [claimOf(pick(...VALUES))] }),
     ...(has('condition') && someCondition()),

@@ -54,6 +54,11 @@ export const publishQuerySchema = z.strictObject({
   idempotency_key: boundedText(IDEMPOTENCY_KEY_BYTES_MAX)
     .optional()
     .describe('Identifies the whole request, like the header `Varve-Idempotency-Key`.'),
+  keep_first: z.boolean().optional().meta({
+    description:
+      'A message with a known idempotency key is a duplicate even if it differs from the first. Otherwise the request gets 409 `idempotency_key_reused`.',
+    default: false,
+  }),
   key: z.string().optional().describe('The key of every message, in formats without a key field.'),
   routing_key: z
     .string()

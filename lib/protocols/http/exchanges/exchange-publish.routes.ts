@@ -71,6 +71,7 @@ export const exchangePublishRoute = defineRoute({
     'no_route',
     'queue_full',
     'publisher_fenced',
+    'idempotency_key_reused',
     'too_many_destinations',
     'message_too_large',
     'too_many_messages',

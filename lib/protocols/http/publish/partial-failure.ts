@@ -1,5 +1,6 @@
 /** Fails a publish to several destinations unless each of them has taken its messages (SPEC X8, SS5). */
 
+import type { ReusedKey } from '../../../core/log/idempotency.ts';
 import {
   isDiskFailure,
   isDiskFull,
@@ -10,6 +11,7 @@ import type {
   ExchangeResult,
   RoutedOutcome,
 } from '../../../services/exchanges/publish-to-exchange.ts';
+import { keysReused } from '../../../services/publish/reused-keys.ts';
 import { type ErrorDetails, LogError } from '../../../services/shared/log-error.ts';
 import type { ErrorCode, SideEffects } from '../../../wire/error-codes.ts';
 import { CODE_OF_STORE, storeDetail } from '../shared/problem.ts';
@@ -45,6 +47,7 @@ function failureOf(error: unknown): Failure {
   };
 }
 
+const REUSED = 'idempotency_key_reused';
 const REPEATED = { named: 'publisher and ids', keyed: 'idempotency keys', valued: 'values' };
 
 interface Published {
@@ -63,10 +66,17 @@ export function requireAllTaken({ outcomes, repeatable, details }: Published): v
   );
   // A full queue may dead-letter the messages of each attempt (SPEC Q5).
   const full = failures.find(({ code }) => code === 'queue_full');
-  const failure = full ?? failures[0];
+  // A reused key comes last, so that a retry first completes the other destinations.
+  const failure = full ?? failures.find(({ code }) => code !== REUSED) ?? failures[0];
   if (failure === undefined) return;
   const mayBeStored =
     failures.length < outcomes.length || failures.some((one) => one.side_effects === 'possible');
+  if (failure.code === REUSED)
+    throw keysReused(reusedKeysOf(outcomes), {
+      refuser: failure.name,
+      isPartial: mayBeStored,
+      details,
+    });
   const advice = mayBeStored ? `; ${repeatAdvice(repeatable)}` : '';
   throw new LogError(`${failure.name}: ${failure.message}${advice}`, {
     code: failure.code,
@@ -74,6 +84,15 @@ export function requireAllTaken({ outcomes, repeatable, details }: Published): v
     sideEffects: mayBeStored ? 'possible' : 'none',
     isFinal: full !== undefined || (mayBeStored && repeatable === 'no'),
   });
+}
+
+/** Each message once, although several destinations may refuse it. */
+function reusedKeysOf(outcomes: Published['outcomes']): readonly ReusedKey[] {
+  const all = outcomes.flatMap(({ outcome }) =>
+    outcome.kind === 'rejected' ? (outcome.reused ?? []) : [],
+  );
+  const byIndex = new Map(all.map((one) => [one.index ?? 0, one]));
+  return [...byIndex].sort(([one], [other]) => one - other).map(([, reused]) => reused);
 }
 
 function repeatAdvice(repeatable: Published['repeatable']): string {

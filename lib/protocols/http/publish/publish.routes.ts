@@ -36,7 +36,7 @@ export const publishRoute = defineRoute({
   tag: 'Publish',
   summary: 'Publish messages',
   description:
-    'Appends all messages atomically at consecutive offsets, and responds once they are durable. Messages with `delay_ms` or `deliver_at` are appended exactly once when due, never earlier.\n\nA message with an `idempotency_key`, or a request with `Varve-Idempotency-Key`, is safe to retry within the `idempotency_window`: messages already stored are counted in `duplicates`. So is a request with `publisher` and `publishing_id`. Each publisher must have only one request in flight: a message that arrives after a higher id is skipped, with the warning `publishing_id_out_of_order`.',
+    'Appends all messages atomically at consecutive offsets, and responds once they are durable. Messages with `delay_ms` or `deliver_at` are appended exactly once when due, never earlier.\n\nA message with an `idempotency_key`, or a request with `Varve-Idempotency-Key`, is safe to retry within the `idempotency_window`: messages already stored are counted in `duplicates`. The same key with another body, `key` or `routing_key` gets 409 `idempotency_key_reused`. A retry is also safe with `publisher` and `publishing_id`. Each publisher must have only one request in flight: a message that arrives after a higher id is skipped, with the warning `publishing_id_out_of_order`.',
   query: () => publishQuerySchema.extend(COPY_OPTIONS),
   headers: PUBLISH_HEADERS,
   body: PUBLISH_BODY,
@@ -47,6 +47,7 @@ export const publishRoute = defineRoute({
     'setting_not_supported',
     'name_taken',
     'publisher_fenced',
+    'idempotency_key_reused',
     'offset_mismatch',
     'fenced',
     'message_too_large',

@@ -98,7 +98,7 @@ export const PUBLISH_HEADERS: readonly RequestHeader[] = [
   {
     name: IDEMPOTENCY_HEADER,
     description:
-      'Identifies the whole request, in 1 to 255 bytes. Within the destination’s `idempotency_window`, every message of a later request with this key is a duplicate. The messages cannot have their own keys. The header `Idempotency-Key` does the same, at any length, if the request has no other key and no `publisher`.',
+      'Identifies the whole request, in 1 to 255 bytes. Within the destination’s `idempotency_window`, a repeat with this key is a duplicate, and a different request gets 409. The messages cannot have their own keys. The header `Idempotency-Key` does the same, at any length, if the request has no other key and no `publisher`. With that header and `raw=true`, a different body is stored as another message.',
     example: 'order-1042',
   },
 ];

@@ -269,6 +269,7 @@ export const queueRoutes: readonly Route[] = [
       'queue_full',
       'setting_not_supported',
       'publisher_fenced',
+      'idempotency_key_reused',
       'message_too_large',
       'too_many_messages',
     ],

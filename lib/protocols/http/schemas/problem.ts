@@ -59,7 +59,7 @@ export const problem = lazy(() =>
         .int()
         .optional()
         .describe('Number of requested messages that are no longer retained.'),
-      epoch: z.int().optional().describe('The publisher’s current epoch.'),
+      ...publishFields(),
       ...adviceFields(),
       allow: z.string().optional().describe('The methods allowed on this path.'),
     })
@@ -68,6 +68,23 @@ export const problem = lazy(() =>
       description: 'An error, with the details needed to retry or recover.',
     }),
 );
+
+function publishFields() {
+  const reusedKey = z
+    .object({
+      index: z
+        .int()
+        .min(0)
+        .optional()
+        .describe('The message’s index. Absent for the key of a request.'),
+      idempotency_key: z.string(),
+    })
+    .meta({ id: 'ReusedKey', description: 'An idempotency key that names another message.' });
+  return {
+    epoch: z.int().optional().describe('The publisher’s current epoch.'),
+    reused: z.array(reusedKey).optional().describe('The idempotency keys that were refused.'),
+  };
+}
 
 function adviceFields() {
   return {

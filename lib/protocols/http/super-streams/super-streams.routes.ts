@@ -244,6 +244,7 @@ export const superStreamPublishRoute = defineRoute({
     'key_required',
     'no_route',
     'publisher_fenced',
+    'idempotency_key_reused',
     'message_too_large',
     'too_many_messages',
   ],

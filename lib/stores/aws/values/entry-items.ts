@@ -1,6 +1,6 @@
 /**
  * Spilled idempotency keys and values of a large cache, one item each (PROTOCOL R17): p the position in the journal,
- * n a value's number, e the expiry, and ttl the time in seconds from which DynamoDB may delete the item.
+ * n a value's number, e the expiry, f a key's digest, and ttl the time in seconds from which DynamoDB may delete the item.
  */
 import { NEVER_MS } from '../../../core/log/deduplication.ts';
 import type { StreamId } from '../../../core/log/ids.ts';
@@ -37,6 +37,7 @@ export function decodeEntry(item: Item): JournalEntry {
     position: numberOf(item, 'p'),
     number: numberOf(item, 'n'),
     expiresMs: numberOf(item, 'e'),
+    digest: item['f'] && numberOf(item, 'f'),
   };
 }
 
@@ -68,7 +69,7 @@ export async function putAbsentEntries(
 
 /** The condition keeps a late copy from replacing a newer entry. */
 async function putEntry(table: Table, id: StreamId, entry: JournalEntry): Promise<void> {
-  const { hash, position, number, expiresMs } = entry;
+  const { hash, position, number, expiresMs, digest } = entry;
   const { k, s } = entryKey(id, hash);
   const ttl = numberValue(Math.ceil((expiresMs + TTL_MARGIN_MS) / 1_000));
   const item = {
@@ -77,6 +78,7 @@ async function putEntry(table: Table, id: StreamId, entry: JournalEntry): Promis
     p: numberValue(position),
     n: numberValue(number),
     e: numberValue(expiresMs),
+    ...(digest !== undefined && { f: numberValue(digest) }),
     ...(expiresMs < NEVER_MS && { [TTL_ATTRIBUTE]: ttl }),
   };
   const condition = 'attribute_not_exists(#k) OR #p < :position';

@@ -168,11 +168,11 @@ class JournalStore implements ValueStore {
     return [
       ...recorded.slice(skipped).map(({ value, expiresMs }, at) => ({
         hash: hashOfValue(value),
-        details: encodeDetails(expiresMs, at === 0 ? skipped : 0),
+        details: encodeDetails(expiresMs, at === 0 && skipped > 0 ? skipped : undefined),
       })),
-      ...recordedKeys.map(({ key, expiresMs }) => ({
+      ...recordedKeys.map(({ key, expiresMs, digest }) => ({
         hash: hashOfKey(key),
-        details: encodeDetails(expiresMs),
+        details: encodeDetails(expiresMs, digest),
       })),
     ];
   }

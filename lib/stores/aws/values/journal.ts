@@ -10,7 +10,7 @@ import type { Item } from '../shared/table.ts';
 
 export const HASH_BYTES = 12;
 export const TIME_BYTES = 6;
-const SKIPPED_BYTES = 4;
+const EXTRA_BYTES = 4;
 
 export interface Journal {
   /** The number of entries that were ever spilled, which is the position of the first one here. */
@@ -30,6 +30,8 @@ export interface RecordedEntry {
   /** A value's sequence number. Zero for a key, which has no place in the count. */
   readonly number: number;
   readonly expiresMs: number;
+  /** Of the message that a key names. */
+  readonly digest?: number | undefined;
 }
 
 export interface JournalEntry extends RecordedEntry {
@@ -74,11 +76,14 @@ export function journalEnd(journal: Journal | undefined): number {
   return journal === undefined ? 0 : journal.base + journal.hashes.length;
 }
 
-/** `skipped` counts the values just before this one that were evicted within their own commit, and have no entry. */
-export function encodeDetails(expiresMs: number, skipped = 0): Uint8Array {
-  const details = Buffer.alloc(TIME_BYTES + (skipped > 0 ? SKIPPED_BYTES : 0));
+/**
+ * `extra` is the digest of a key. For a value, it counts the values just before it that were evicted within their own
+ * commit, and have no entry.
+ */
+export function encodeDetails(expiresMs: number, extra?: number): Uint8Array {
+  const details = Buffer.alloc(TIME_BYTES + (extra === undefined ? 0 : EXTRA_BYTES));
   details.writeUIntBE(expiresMs, 0, TIME_BYTES);
-  if (skipped > 0) details.writeUInt32BE(skipped, TIME_BYTES);
+  if (extra !== undefined) details.writeUInt32BE(extra, TIME_BYTES);
   return details;
 }
 
@@ -96,11 +101,14 @@ export function journalEntries({
   for (const [index, hash] of [...journal.hashes.entries()].reverse()) {
     const details = Buffer.from(journal.details[index] ?? []);
     if (details.length < TIME_BYTES) throw corruptError('a journal entry of a tail has no details');
-    const isKey = isKeyHash(hash);
     const expiresMs = details.readUIntBE(0, TIME_BYTES);
-    entries.push({ hash, number: isKey ? 0 : number, expiresMs, position: journal.base + index });
-    const skipped = details.length > TIME_BYTES ? details.readUInt32BE(TIME_BYTES) : 0;
-    if (!isKey) number -= 1 + skipped;
+    const extra = details.length > TIME_BYTES ? details.readUInt32BE(TIME_BYTES) : undefined;
+    const position = journal.base + index;
+    if (isKeyHash(hash)) entries.push({ hash, number: 0, expiresMs, position, digest: extra });
+    else {
+      entries.push({ hash, number, expiresMs, position });
+      number -= 1 + (extra ?? 0);
+    }
   }
   return entries.reverse();
 }

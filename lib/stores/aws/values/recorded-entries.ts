@@ -85,6 +85,6 @@ export function recordedEntries(
     find: (value) =>
       newest.get(hashText(hashOfValue(value))) ??
       (hasLegacy ? findLegacyValue(tail.ring, legacy, value) : undefined),
-    expiryOf: (key) => newest.get(hashText(hashOfKey(key)))?.expiresMs,
+    recordOf: (key) => newest.get(hashText(hashOfKey(key))),
   };
 }

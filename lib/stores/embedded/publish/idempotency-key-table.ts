@@ -1,9 +1,9 @@
-/** The table of idempotency keys, as hashes with their expiry (SPEC M9). Nothing is cached outside SQLite. */
+/** The table of idempotency keys, as hashes with their expiry and digest (SPEC M9, M16). Nothing is cached outside SQLite. */
 
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { type KeyRecords, type RecordedKey, recordedAmong } from '../../../core/log/idempotency.ts';
 import type { StreamName } from '../../../core/log/ids.ts';
-import { integerOf } from '../sqlite/row-values.ts';
+import { integerOf, isNull } from '../sqlite/row-values.ts';
 import { hashValue } from './recorded-value-table.ts';
 
 /** A step blocks commits, and each key is on another page. */
@@ -25,14 +25,14 @@ export class IdempotencyKeyTable {
          (SELECT stream, key FROM idempotency_key WHERE ${condition} LIMIT ${STEP_KEYS_MAX})`,
       );
     this.#find = database.prepare(
-      'SELECT expires_ms FROM idempotency_key WHERE stream = ? AND key = ?',
+      'SELECT expires_ms, digest FROM idempotency_key WHERE stream = ? AND key = ?',
     );
     this.#stream = database.prepare('SELECT no FROM stream WHERE name = ?');
     this.#firstLive = database.prepare(
       `SELECT 1 FROM idempotency_key
        WHERE stream = (SELECT no FROM stream WHERE name = ?) AND expires_ms > ? LIMIT 1`,
     );
-    this.#put = database.prepare('INSERT OR REPLACE INTO idempotency_key VALUES (?, ?, ?, NULL)');
+    this.#put = database.prepare('INSERT OR REPLACE INTO idempotency_key VALUES (?, ?, ?, ?)');
     this.#firstExpired = database.prepare(
       'SELECT 1 FROM idempotency_key WHERE expires_ms <= ? LIMIT 1',
     );
@@ -43,9 +43,11 @@ export class IdempotencyKeyTable {
   /** Reads rows on demand. */
   recordsOf(no: number): KeyRecords {
     return {
-      expiryOf: (key) => {
+      recordOf: (key) => {
         const row = this.#find.get(no, hashValue(key));
-        return row && integerOf(row, 'expires_ms');
+        if (row === undefined) return undefined;
+        const digest = isNull(row, 'digest') ? undefined : integerOf(row, 'digest');
+        return { expiresMs: integerOf(row, 'expires_ms'), digest };
       },
     };
   }
@@ -60,7 +62,8 @@ export class IdempotencyKeyTable {
   }
 
   record(no: number, keys: readonly RecordedKey[]): void {
-    for (const { key, expiresMs } of keys) this.#put.run(no, hashValue(key), expiresMs);
+    for (const { key, expiresMs, digest } of keys)
+      this.#put.run(no, hashValue(key), expiresMs, digest ?? null);
   }
 
   hasExpired(nowMs: number): boolean {

@@ -1,0 +1,16 @@
+/** The digests of idempotency keys are stored, so they never change. */
+import { expect, test } from 'vitest';
+import { digestOf } from '../../lib/services/publish/message-digest.ts';
+
+const record = (body, key?, routingKey?) => ({
+  contentType: 'text/plain',
+  body: Buffer.from(body),
+  ...(key && { key: Buffer.from(key) }),
+  ...(routingKey && { routingKey: Buffer.from(routingKey) }),
+});
+
+test('M16: a digest is the CRC-32 of each key, routing key and body, after their lengths', () => {
+  // Of "1:k2:eu2:hi", and of that text followed by "0:0:0:".
+  expect(digestOf([record('hi', 'k', 'eu')])).toBe(1809850317);
+  expect(digestOf([record('hi', 'k', 'eu'), record('')])).toBe(1133451599);
+});
