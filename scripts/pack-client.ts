@@ -19,7 +19,7 @@ const manifest = {
   license,
   type,
   // Lower than the package's, because the client runs in users' Lambda functions. See the target in build-package.ts.
-  engines: { node: '>=20.19' },
+  engines: { node: '>=22.15' },
   sideEffects: false,
   types: './client/connect.d.ts',
   exports: { '.': './client/connect.js', './lambda': './client/lambda.js' },

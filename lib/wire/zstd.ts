@@ -27,7 +27,7 @@ function zlib(): Zlib | undefined {
   return (globalThis as Runtime).process?.getBuiltinModule?.('node:zlib');
 }
 
-/** True from Node 22.15. */
+/** False in a browser. */
 export function canDecompress(): boolean {
   return zlib()?.zstdDecompressSync !== undefined;
 }
@@ -44,7 +44,7 @@ export function decompress(payload: Uint8Array, bytesMax: number): Uint8Array {
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new Malformed(`invalid zstd data: ${reason}`, { cause });
   }
-  if (output === undefined) throw new Malformed('decompressing zstd needs Node 22.15 or later');
+  if (output === undefined) throw new Malformed('decompressing zstd needs node:zlib');
   return takeOutput(output);
 }
 

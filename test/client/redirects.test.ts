@@ -66,19 +66,6 @@ test.for([307, 308])('LR28: a write through %i works', async (status, { api }) =
   expect(await varve.stream('new').describe()).toMatchObject({ next: 0 });
 });
 
-test('LR28: a redirect that Node 20 cannot follow is not retried, and its error names the fix', async () => {
-  const cause = new TypeError(
-    'Cannot perform ArrayBuffer.prototype.slice on a detached ArrayBuffer',
-  );
-  const fetch = vi.fn().mockRejectedValue(new TypeError('fetch failed', { cause }));
-  const declared = connect({ url: 'http://127.0.0.1:1', fetch, retry: { attempts: 2 } })
-    .stream('s')
-    .declare();
-
-  await expect(declared).rejects.toThrow('use the final URL');
-  expect(fetch).toHaveBeenCalledOnce();
-});
-
 test.for([301, 308])(
   'LR24: in Node, %i is refused at once with the final URL',
   async (status, { api }) => {

@@ -201,17 +201,4 @@ describe('a full queue that dead-letters refused messages', () => {
       expect(await deadLetters()).toBe(1);
     },
   );
-
-  test('P15: is not tried again because another destination failed', async ({ api }) => {
-    const destinations = [
-      { stream: 's', outcome: 'failed', code: 'unavailable' },
-      { queue: 'q', outcome: 'rejected', code: 'queue_full' },
-    ];
-    const { client, statuses } = watched(api, () => Response.json({ destinations }));
-
-    const call = client.exchange('x').publish({ text: 'a' }, { publisher: 'p', firstId: 1 });
-
-    await expect(call).rejects.toMatchObject({ code: 'queue_full', details: { destinations } });
-    expect(statuses).toHaveLength(1);
-  });
 });

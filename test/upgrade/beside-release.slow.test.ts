@@ -2,8 +2,6 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { streamId } from '../../lib/core/log/ids.ts';
-import { tombstoneKey } from '../../lib/stores/aws/shared/table-key.ts';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
 import { type ApiOptions, createApi, type LocalApi } from '../support/api.ts';
@@ -211,39 +209,6 @@ describe.skipIf(isUnavailable(LAST_RELEASE))('beside the last release', () => {
       await expectKept(newer);
     },
   );
-
-  test('U1 A31: it sweeps a tombstone that awaits the report of its erasure', async () => {
-    const storage = newStorage();
-    const [older, newer] = [open(createOlderApi, storage), open(createApi, storage)];
-    const { stream_id } = await ok<{ stream_id: string }>(newer, 'PUT /v1/streams/s', {});
-    await ok(newer, 'DELETE /v1/streams/s');
-    const key = tombstoneKey(streamId(stream_id));
-    // As a sweep of this build leaves it, if its run ends before the next.
-    await storage.table.update({ key, update: 'SET #e = #d' }, 'hint');
-
-    await older.clock.advance(HOUR_MS);
-    await older.maintain();
-    expect(await storage.table.get(key)).toHaveProperty('w');
-    await newer.clock.advance(26 * HOUR_MS);
-    await newer.maintain();
-
-    expect([older.errors, newer.errors]).toEqual([[], []]);
-    expect(newer.notices.at(-1)).toMatchObject({ event: 'stream_erased', stream_id });
-  });
-
-  test('U1 DL20: its export names the keeping queues, and can be imported without them', async () => {
-    const { older } = await withKeptMessages();
-    const exported = await ok<{ queues: { name: string }[] }>(older, 'GET /v1/definitions');
-    const queues = exported.queues.filter(({ name }) => !KEEPING_QUEUES.includes(name));
-    const empty = open(createApi, newStorage());
-
-    const refusal = await empty.call('POST /v1/definitions', { body: exported });
-    expect(refusal.json()['detail']).toContain('varve.dead.jobs');
-    expect(await ok(empty, 'GET /v1/queues')).toMatchObject({ items: [] });
-
-    await ok(empty, 'POST /v1/definitions', { ...exported, queues });
-    expect(await ok(empty, 'GET /v1/queues')).toMatchObject({ items: [{ name: 'jobs' }] });
-  });
 
   test('U1 DL20: it lists, exports and maintains a keeping queue whose name exceeds its limit', async () => {
     const { older, newer } = await withKeptMessages();

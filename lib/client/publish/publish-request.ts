@@ -56,7 +56,7 @@ interface PublishRequest<Result> {
   readonly mayShare?: boolean;
   /** The request can have several destinations, which succeed or fail independently. */
   readonly isRouted?: boolean;
-  /** Throws if a 2xx response is incomplete or reports a failed destination. */
+  /** Throws if a 2xx response is incomplete. */
   check(result: Result): void;
 }
 

@@ -6,7 +6,7 @@ import {
   type OutgoingMessages,
   publishRequest,
 } from '../publish/publish-request.ts';
-import { badAnswer, ClientError } from '../shared/client-error.ts';
+import { badAnswer } from '../shared/client-error.ts';
 import type { JsonMembers } from '../shared/message.ts';
 import { normalize, requireObject } from '../shared/options.ts';
 import { notWritten } from '../transport/redirects.ts';
@@ -156,21 +156,6 @@ export class Exchange {
   }
 }
 
-/** A service of 0.11.0 reports a failed destination with status 200. */
 function check({ destinations }: ExchangePublished): void {
   if (!Array.isArray(destinations)) throw badAnswer('the destinations field is missing');
-  // A full queue ends the call, because it may dead-letter the messages of each attempt (SPEC Q5).
-  const failed =
-    destinations.find(({ code }) => code === 'queue_full') ??
-    destinations.find(({ outcome }) => outcome === 'failed' || outcome === 'rejected');
-  if (failed === undefined) return;
-  throw new ClientError(
-    `destination ${failed.stream ?? failed.queue ?? failed.exchange}: ${failed.message}`,
-    {
-      code: failed.code,
-      retryable: failed.outcome === 'failed',
-      sideEffects: 'possible',
-      details: { destinations },
-    },
-  );
 }

@@ -10,7 +10,7 @@ import { Handlers } from '../push/handlers.ts';
 import type { Page } from '../read/page.ts';
 import type { ReadOptions } from '../read/read.ts';
 import type { Reading } from '../read/reading.ts';
-import { badAnswer, ClientError } from '../shared/client-error.ts';
+import { badAnswer } from '../shared/client-error.ts';
 import type { Message } from '../shared/message.ts';
 import { normalize } from '../shared/options.ts';
 import type { Schema } from '../shared/schema.ts';
@@ -204,22 +204,8 @@ function withPartitionCount(given: SuperStreamSettings | SuperStreamEntry): obje
   return { ...given, partitions: binding_keys ? undefined : partition_count };
 }
 
-/** A service of 0.11.0 reports a failed partition with status 200. */
 function check({ partitions }: { readonly partitions: readonly Fields[] }): void {
   if (!Array.isArray(partitions)) throw badAnswer('the partitions field is missing');
-  const failed = partitions.find(({ outcome }) => outcome === 'failed' || outcome === 'rejected');
-  if (failed !== undefined) throw partitionError(failed, partitions);
-}
-
-/** Other partitions may have stored their messages. */
-function partitionError(failed: Fields, results: readonly Fields[]): ClientError {
-  const { partition, code, message, outcome } = failed;
-  return new ClientError(`partition ${partition}: ${message}`, {
-    code: String(code),
-    retryable: outcome === 'failed',
-    sideEffects: 'possible',
-    details: { partitions: results.map(published) },
-  });
 }
 
 function published({ partition, stream, outcome, stored, duplicates }: Fields): PartitionPublished {

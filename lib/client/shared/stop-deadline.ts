@@ -24,7 +24,6 @@ export class StopExpired extends ClientError {
 export class StopDeadline {
   readonly #timer: Timer;
   readonly #stop: AbortSignal;
-  /** Each has its own signal, because Node 20 warns about more than ten listeners on one. */
   readonly #requests = new Set<LinkedAbort>();
   #handlers = 0;
   #isSuspended = true;

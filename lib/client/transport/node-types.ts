@@ -66,7 +66,7 @@ export type LoadModule = <Name extends keyof Modules>(name: Name) => Modules[Nam
 export interface NodeProcess {
   readonly env?: Readonly<Record<string, string | undefined>>;
   readonly versions?: { readonly node?: string };
-  /** From Node 20.16 on. A bundler sees no import. */
+  /** A bundler sees no import. */
   readonly getBuiltinModule?: LoadModule;
   exit(code: number): void;
 }

@@ -19,17 +19,6 @@ export function notWritten(result: string): ClientError {
   });
 }
 
-/** The `fetch` of Node 20 cannot send a body again after a redirect, so a retry would fail too. */
-export function unfollowedRedirect(error: unknown): ClientError | undefined {
-  const cause = error instanceof TypeError ? error.cause : undefined;
-  if (!(cause instanceof Error) || !cause.message.includes('detached ArrayBuffer'))
-    return undefined;
-  return new ClientError(
-    'the request was redirected, and this version of Node cannot send its body again; use the final URL, or Node 24',
-    { code: 'connection_failed', retryable: false, sideEffects: 'none', cause: error },
-  );
-}
-
 /** Whether a publish got a page of messages. */
 export function isPageForPublish({ method, path }: SentRequest, response: Response): boolean {
   return method === 'POST' && path.endsWith('/messages') && response.headers.has('varve-next');

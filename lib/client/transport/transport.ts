@@ -7,12 +7,7 @@ import { type LinkedAbort, linkAbort } from '../../wire/linked-abort.ts';
 import { ClientError } from '../shared/client-error.ts';
 import { type Timer, within } from '../shared/timer.ts';
 import { answerError, FOREIGN_ANSWER } from './problem.ts';
-import {
-  isPageForPublish,
-  notWritten,
-  unfollowedRedirect,
-  withRedirectAdvice,
-} from './redirects.ts';
+import { isPageForPublish, notWritten, withRedirectAdvice } from './redirects.ts';
 
 export type ClientHeaders = { readonly [name: string]: string };
 
@@ -119,7 +114,7 @@ async function withTimeout<Result>(
     abort.end();
     signal.throwIfAborted();
     if (error instanceof ClientError) throw error;
-    const failure = unfollowedRedirect(error) ?? connectionError(error, request);
+    const failure = connectionError(error, request);
     if (isTimeout(failure)) onTimeout?.();
     throw failure;
   }

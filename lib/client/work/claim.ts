@@ -135,23 +135,10 @@ export class HeldClaim implements Claim {
     const reasons = open.map(({ rejection }) => shortText(rejection.reason ?? ''));
     const { rejection: shared = {} } = open[0] ?? {};
     if (new Set(reasons).size <= 1) return this.fail(messages, shared);
-    return this.#return(messages, async () => {
-      const [body] = this.#bodiesOf(this.#formsOf(shared));
-      const offsets = messages.map(({ offset }) => offset);
-      try {
-        return await this.#settle('nack', messages, {
-          ...body,
-          reason: undefined,
-          offsets,
-          reasons,
-        });
-      } catch (error) {
-        // A service of 0.11.0 also refuses `reasons`.
-        if (!isRefusal(error)) throw error;
-        for (const { message, rejection } of open)
-          await this.#settleByAny([message], this.#bodiesOf(this.#formsOf(rejection)));
-        return !this.#isLost;
-      }
+    const each = { reason: undefined, offsets: messages.map(({ offset }) => offset), reasons };
+    return this.#return(messages, () => {
+      const bodies = this.#bodiesOf(this.#formsOf(shared)).map((body) => ({ ...body, ...each }));
+      return this.#settleByAny(messages, bodies);
     });
   }
 

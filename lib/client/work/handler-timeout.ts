@@ -57,16 +57,11 @@ export class HandlerTimeouts {
 
   /** For the messages of one claim. The result rejects at the timeout, whatever the handler does later. */
   limit(handler: Handler, claim: ClaimOfHandler): Handler {
-    // They share a listener, because Node 20 warns about more than ten on one signal.
-    const controllers: AbortController[] = [];
-    claim.signal.addEventListener('abort', () => {
-      for (const controller of controllers) controller.abort(claim.signal.reason);
-    });
     return (message, context) => {
       const controller = new AbortController();
-      controllers.push(controller);
+      const signal = AbortSignal.any([claim.signal, controller.signal]);
       const run = async (): Promise<unknown> =>
-        await handler(message, handlerContext(controller.signal, context.group));
+        await handler(message, handlerContext(signal, context.group));
       return new Promise((resolve, reject) => {
         const cancel = this.#timer.after(this.#ms, () => {
           const error = new HandlerTimeout(this.#ms);

@@ -86,7 +86,6 @@ export function encodePushStatus(status: PushStatus): string {
   const outage = outageOf(status);
   return JSON.stringify({
     ...status,
-    streak: streak && { ...streak, messages: streak.refusals },
     outage: outage && { ...outage, rounds: streak?.probes?.retry.rounds },
   });
 }
