@@ -1,18 +1,18 @@
-# Varve as functions over S3 and DynamoDB: see infra/README.md. `varve deploy` adds plugin.mjs and settings.json.
+# Varve as functions over S3 and DynamoDB: see infra/README.md. In a clone, after `npm install`:
+#   npx osls deploy --stage prod --region eu-west-1 --param log_days=90
 service: varve
 frameworkVersion: '4'
 configValidationMode: error
 
 plugins:
-  - ./plugin.mjs
+  - ./infra/plugin.cjs
 
 provider:
   name: aws
-  # osls refuses nodejs26.x, so the code of the functions must run on Node 24.
-  runtime: nodejs24.x
+  # nodejs26.x, except on an emulator.
+  runtime: ${self:custom.settings.runtime}
   architecture: arm64
-  region: ${opt:region}
-  stage: ${opt:stage}
+  region: ${file(infra/settings.cjs):region}
   versionFunctions: false
   tags:
     varve-stage: ${sls:stage}
@@ -37,7 +37,10 @@ provider:
     disableDefaultEndpoint: false
 
 custom:
-  settings: ${file(settings.json)}
+  # The defaults, then --stages FILE, then each --param NAME=VALUE: see docs/reference/stage-settings.md.
+  settings: ${file(infra/settings.cjs):settings}
+  # Those that were given for this stage.
+  stated: ${file(infra/settings.cjs):stated}
   scoped_api: ${file(infra/scoped-api.yml):${self:custom.settings.scoped_api}}
   url_access: ${file(infra/url-access.yml):${self:custom.settings.url_authorizer}}
   http_api: ${file(infra/http-api.yml):${self:custom.settings.http_api}}
@@ -46,7 +49,7 @@ custom:
     Retain: RetainExceptOnCreate
     Delete: Delete
 
-# `npm run build` writes the bundles. Each function lists its own, and has those that load on first use.
+# The plugin builds the bundles. Each function lists its own, and has those that load on first use.
 package:
   individually: true
   excludeDevDependencies: false

@@ -5,6 +5,7 @@ import { createPushCaller } from '../lib/server/config/push-config.ts';
 import type { Components } from '../lib/services/components.ts';
 import { createComponents } from '../lib/services/create-components.ts';
 import { createLogMetrics } from '../lib/services/shared/log-metrics.ts';
+import { requireFunctionNode } from '../lib/system/function-node.ts';
 import { createPrometheusMeter, type PrometheusMeter } from '../lib/system/prometheus-meter.ts';
 import { createSystemClock } from '../lib/system/system-clock.ts';
 import { createSystemRandom } from '../lib/system/system-random.ts';
@@ -21,6 +22,7 @@ export interface FunctionDependencies {
 }
 
 async function createDependencies(): Promise<FunctionDependencies> {
+  requireFunctionNode();
   const settings = readFunctionSettings();
   const telemetry = createLogTelemetry();
   const clock = createSystemClock();

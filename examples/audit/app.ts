@@ -27,7 +27,7 @@ const bucket = new Bucket(stack, 'Files', {
 });
 const archive = new NodejsFunction(stack, 'Archive', {
   entry: 'archive.ts',
-  runtime: Runtime.NODEJS_24_X,
+  runtime: Runtime.NODEJS_26_X,
   architecture: Architecture.ARM_64,
   memorySize: 512,
   timeout: Duration.minutes(15),

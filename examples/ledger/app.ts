@@ -21,7 +21,7 @@ const table = new Table(stack, 'Models', {
 });
 const balances = new NodejsFunction(stack, 'Balances', {
   entry: 'lambda.ts',
-  runtime: Runtime.NODEJS_24_X,
+  runtime: Runtime.NODEJS_26_X,
   timeout: Duration.seconds(20),
   environment: { TABLE: table.tableName },
   bundling: { bundleAwsSDK: true },

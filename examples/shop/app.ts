@@ -13,7 +13,7 @@ const props = emulator ? { synthesizer: new CliCredentialsStackSynthesizer() } :
 const stack = new Stack(new App(), 'example', props);
 
 function lambda(name: string): NodejsFunction {
-  const settings = { runtime: Runtime.NODEJS_24_X, timeout: Duration.seconds(20) };
+  const settings = { runtime: Runtime.NODEJS_26_X, timeout: Duration.seconds(20) };
   return new NodejsFunction(stack, name, {
     entry: `${name}.ts`,
     bundling: { minify: true, keepNames: true },

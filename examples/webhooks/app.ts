@@ -16,7 +16,7 @@ const stack = new Stack(new App(), 'webhooks', props);
 
 const send = new NodejsFunction(stack, 'send', {
   entry: 'send.ts',
-  runtime: Runtime.NODEJS_24_X,
+  runtime: Runtime.NODEJS_26_X,
   timeout: Duration.seconds(20),
   bundling: { minify: true, keepNames: true },
   environment: { CUSTOMERS_URL: MOCK_URL },

@@ -162,6 +162,8 @@ const TABLE = {
     'Must suit the handler',
     oneOf('RESPONSE_STREAM', ['RESPONSE_STREAM', 'BUFFERED']),
   ),
+  // The older name is only a label, for an emulator that refuses the newer one and still runs Node 26.
+  runtime: oneOf('nodejs26.x', ['nodejs26.x', 'nodejs24.x']),
   url_authorizer: oneOf('aws_iam', ['aws_iam', 'jwt']),
   serving_table: parameter("A restored table to use instead of the stage's own", TEXT),
   push_functions: parameter(
@@ -255,6 +257,7 @@ export const EMULATOR_SETTINGS: Partial<StageSettings> = {
   insecure: true,
   handler: 'dist/api.buffered',
   invoke_mode: 'BUFFERED',
+  runtime: 'nodejs24.x',
   push_functions: 'arn:aws:lambda:*:*:function:*',
   push_allow: '127.0.0.0/8,::1',
 };

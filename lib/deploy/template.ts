@@ -16,7 +16,7 @@ import { UsageError } from '../core/usage-error.ts';
 import { VERSION } from '../core/version.ts';
 import { osls } from '../system/tools.ts';
 import { asFields } from '../wire/fields.ts';
-import { buildInClone, OSLS_QUIET, withStack } from './stack.ts';
+import { OSLS_QUIET, withStack } from './stack.ts';
 import {
   DEFAULT_SETTINGS,
   EMULATOR_SETTINGS,
@@ -104,8 +104,8 @@ export async function writeTemplate(
     ...(emulator && fixedIn(EMULATOR_SETTINGS)),
     ...Object.fromEntries(placeholders),
   };
-  buildInClone();
-  return await withStack(packed, async (folder) => {
+  // osls needs a region, but leaves no trace of it in the template.
+  return await withStack({ region: 'us-east-1', settings: packed, stated: {} }, async (folder) => {
     const packaged = await packageStack(folder, variable);
     if (emulator) openOnEmulator(packaged, emulator);
     const files = new Map<string, Buffer | string>();
@@ -137,13 +137,12 @@ function openOnEmulator({ Resources, Outputs }: Template, endpoint: string): voi
   for (const { Type, Properties } of Object.values(Resources))
     if (Type === 'AWS::Lambda::Url') Properties['AuthType'] = 'NONE';
   for (const [name, { Value }] of Object.entries(Outputs))
-    if (/(?:FunctionUrl|ScopedUrl)$/.test(name))
+    if (/^(?:Scoped)?Url$|FunctionUrl$/.test(name))
       Outputs[name] = { Value: deployedUrlOnEmulator(endpoint, Value) };
 }
 
 async function packageStack(cwd: string, parameters: readonly SettingName[]): Promise<Template> {
-  // osls needs a region, but leaves no trace of it in the template.
-  const args = [await osls(), 'package', '--stage=xxStagexx', '--region=us-east-1'];
+  const args = [await osls(), 'package', '--stage=xxStagexx'];
   await promisify(execFile)(process.execPath, args, {
     cwd,
     env: { ...process.env, ...OSLS_QUIET },
@@ -183,10 +182,13 @@ function standalone(packaged: Template, archiveName: (key: string) => string): T
     const S3Key = { 'Fn::Sub': `\${CodePrefix}${name}` };
     Properties['Code'] = { S3Bucket: { Ref: 'CodeBucket' }, S3Key };
   }
-  const outputs = own(packaged.Outputs).map(([id, { Value }]) => {
-    const name = id === 'ApiLambdaFunctionUrl' ? 'Url' : id;
-    return [name, { Value, Export: { Name: { 'Fn::Sub': `varve-\${Stage}-${name}` } } }];
-  });
+  const outputs = own(packaged.Outputs)
+    // It repeats `Url`.
+    .filter(([name]) => name !== 'ApiLambdaFunctionUrl')
+    .map(([name, { Value }]) => [
+      name,
+      { Value, Export: { Name: { 'Fn::Sub': `varve-\${Stage}-${name}` } } },
+    ]);
   return {
     Conditions: packaged.Conditions,
     Resources: Object.fromEntries(resources),

@@ -2,14 +2,16 @@
 import process from 'node:process';
 import {
   CloudFormationClient,
+  DeleteStackCommand,
   DescribeStackResourcesCommand,
   DescribeStacksCommand,
   type Stack,
+  waitUntilStackDeleteComplete,
 } from '@aws-sdk/client-cloudformation';
 import { DeleteBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { OSLS_QUIET, withStack } from '../../lib/deploy/stack.ts';
 import { emptyBucket, ignoreMissingBucket } from '../../lib/deploy/stage/empty-bucket.ts';
-import { settingsOf } from '../../lib/deploy/stages-file.ts';
+import { resolveSettings } from '../../lib/deploy/stages-file.ts';
 import { osls as findOsls } from '../../lib/system/tools.ts';
 import { run } from './tools.ts';
 
@@ -59,7 +61,8 @@ export async function osls(
   };
   const command = [await findOsls(), ...args, '--stage', stage, '--region', REGION];
   const runIn = (cwd: string) => run(process.execPath, command, { cwd, env, signal });
-  await (service === undefined ? withStack(settingsOf({ stage, param }), runIn) : runIn(service));
+  if (service !== undefined) return await runIn(service);
+  await withStack({ region: REGION, ...resolveSettings({ stage, param }) }, runIn);
 }
 
 export async function findStack(endpoint: string): Promise<Stack | undefined> {
@@ -86,15 +89,19 @@ export async function removeStage(endpoint: string): Promise<void> {
   const buckets = await bucketsOfStack(endpoint);
   // CloudFormation cannot delete a bucket that has objects.
   for (const Bucket of buckets) await emptyBucket(s3, { Bucket }, 'versioned');
-  await osls(['remove'], endpoint).catch(async (error) => {
-    // After deleting the stack, osls looks for an ECR repository, and LocalStack has no ECR.
-    if ((await findStack(endpoint)) !== undefined) throw error;
-  });
+  await deleteStack(endpoint);
   // A function can write until it is deleted. LocalStack then keeps the bucket, and still reports success.
   for (const Bucket of buckets) {
     await emptyBucket(s3, { Bucket }, 'versioned');
     await s3.send(new DeleteBucketCommand({ Bucket })).catch(ignoreMissingBucket);
   }
+}
+
+async function deleteStack(endpoint: string): Promise<void> {
+  const client = new CloudFormationClient(ownerOf(endpoint));
+  await client.send(new DeleteStackCommand({ StackName: STACK }));
+  const waiting = { client, minDelay: 0.2, maxDelay: 1, maxWaitTime: 300 };
+  await waitUntilStackDeleteComplete(waiting, { StackName: STACK });
 }
 
 /** Also after a failed deployment, which has no outputs. A bucket that it could not create is not its own. */

@@ -40,6 +40,8 @@ const STOP_MS_MAX = 8_000;
 const POLL_MS = 50;
 const PROMPT_LOG = new URL('prompt-log.mjs', import.meta.url).href;
 const FORWARD_LOG = new URL('forward-log.mjs', import.meta.url).href;
+/** Lambda starts Node with these, so a CommonJS handler cannot `require` an ES module. */
+const LAMBDA_FLAGS = '--no-experimental-require-module --no-experimental-detect-module';
 const ROUTINE_LINE = /^\[\S+\] \{"level":"info","event":[^\n]*\n/gm;
 
 export interface EmulatorOptions {
@@ -51,8 +53,6 @@ export interface EmulatorOptions {
   readonly port?: number;
   /** The path of a Python script that runs in place of its program. */
   readonly launcher?: string;
-  /** The path of the Node that runs functions. By default the one that runs this. */
-  readonly node?: string;
   /** Cancels the installation. */
   readonly signal?: AbortSignal;
 }
@@ -82,7 +82,6 @@ export async function startEmulator({
   auth = false,
   port: wanted = 0,
   launcher,
-  node = process.execPath,
   signal,
   onLog,
 }: EmulatorOptions = {}): Promise<Emulator> {
@@ -95,13 +94,15 @@ export async function startEmulator({
   const log = onLog && followLog(logFile, onLog);
   const forwardLog = `${FORWARD_LOG}?${new URLSearchParams({ file: logFile })}`;
   // The emulator's own worker calls url.parse, which would warn at every cold start.
-  const nodeOptions = `--disable-warning=DEP0169 --import=${PROMPT_LOG} --import=${forwardLog}`;
-  const wrapperFolder = writeNodeWrapper(folder, node, nodeOptions);
+  const nodeOptions = `${LAMBDA_FLAGS} --disable-warning=DEP0169 --import=${PROMPT_LOG} --import=${forwardLog}`;
+  const wrapperFolder = writeNodeWrapper(folder, nodeOptions);
   const child = spawn(python, launcher ? [launcher] : ['-P', '-c', MAIN], {
     stdio: ['ignore', 'ignore', 'inherit'],
     env: {
       // Functions run on the first `node` in PATH.
-      PATH: [wrapperFolder, dirname(node), '/usr/local/bin', '/usr/bin', '/bin'].join(delimiter),
+      PATH: [wrapperFolder, dirname(process.execPath), '/usr/local/bin', '/usr/bin', '/bin'].join(
+        delimiter,
+      ),
       HOME: folder,
       TMPDIR: folder,
       LANG: 'C.UTF-8',
@@ -137,11 +138,11 @@ export async function startEmulator({
 }
 
 /** A function's own NODE_OPTIONS replace the emulator's, so this `node` combines them. Returns its folder. */
-function writeNodeWrapper(parent: string, node: string, nodeOptions: string): string {
+function writeNodeWrapper(parent: string, nodeOptions: string): string {
   const folder = join(parent, 'bin');
   const script = `#!/bin/sh
 export NODE_OPTIONS=${shellWord(nodeOptions)}" $NODE_OPTIONS"
-exec ${shellWord(node)} "$@"
+exec ${shellWord(process.execPath)} "$@"
 `;
   mkdirSync(folder);
   writeFileSync(join(folder, 'node'), script, { mode: 0o700 });

@@ -179,7 +179,7 @@ test('IN28: two stacks that share a queue and its target note each slip once', (
   const varve = VarveStage.attach(newStack(app, 'data'), { stage: 's', definitions: { queues } });
   const worker = newStack(app, 'worker');
   const handler = new lambda.Function(worker, 'Handler', {
-    runtime: lambda.Runtime.NODEJS_24_X,
+    runtime: lambda.Runtime.NODEJS_26_X,
     handler: 'index.handler',
     code: lambda.Code.fromInline('exports.handler = () => {};'),
   });

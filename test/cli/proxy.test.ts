@@ -4,14 +4,11 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { Agent } from 'node:https';
-import { Socket } from 'node:net';
 import { join } from 'node:path';
-import { inspect } from 'node:util';
-import { expect, onTestFinished, test, vi } from 'vitest';
-import { needsProxyRestart } from '../../lib/cli/shared/proxy-restart.ts';
+import { expect, onTestFinished, test } from 'vitest';
 import { withProxyAdvice, withProxyFor } from '../../lib/core/outgoing-proxy.ts';
 import { proxyConfig } from '../../lib/stores/aws/sdk/proxy-config.ts';
+import { needsProxy } from '../../lib/system/use-proxy.ts';
 import { runCli } from '../support/cli.ts';
 import { startProxy } from '../support/forward-proxy.ts';
 import { fullTest } from '../support/full-test.ts';
@@ -131,9 +128,9 @@ test('DR12: a failed connection names the choice', async () => {
 test('DR12: servers and handlers do not get the switch', () => {
   const env = { ...CHOSEN, HTTPS_PROXY: 'http://proxy.example' };
 
-  expect(
-    ['serve', 'dev', 'local', 'qualify'].filter((name) => needsProxyRestart(name, env)),
-  ).toEqual(['qualify']);
+  expect(['serve', 'dev', 'local', 'qualify'].filter((name) => needsProxy(name, env))).toEqual([
+    'qualify',
+  ]);
 });
 
 test.for([
@@ -151,25 +148,6 @@ test.for([
   expect(await runCli('cost', { env })).toMatchObject({ code: 2, err: `varve: ${refusal}\n` });
   // A clone's npm scripts start without the command.
   expect(() => proxyConfig(env)).toThrow(new Error(refusal));
-});
-
-test("DR12: the error of a refused tunnel has no login, even if Node's has", async () => {
-  const url = 'http://ada:hush @hush@127.0.0.1:3128';
-  const message = (proxy: string): string =>
-    `Failed to establish tunnel to 127.0.0.1:443 via ${proxy}: HTTP/1.1 403 Forbidden`;
-  const refusal = new Error(message(url));
-  // A stack keeps the message that it had when it was first read.
-  expect(refusal.stack).toContain(url);
-  // As Node 24.11 fails. The tests' own Node leaves the login out.
-  const connect = vi.spyOn(Agent.prototype, 'createConnection').mockImplementation((_, done) => {
-    done(refusal, new Socket());
-  });
-  onTestFinished(() => connect.mockRestore());
-  const { httpsAgent } = proxyConfig({ ...CHOSEN, HTTPS_PROXY: url }).requestHandler;
-
-  const error = await new Promise((resolve) => httpsAgent.createConnection({}, resolve));
-  expect(error.message).toBe(message('http://127.0.0.1:3128'));
-  expect(inspect(error)).not.toContain('hush');
 });
 
 fullTest('DR12: a command ends although a proxy that refused it keeps the connection', async () => {

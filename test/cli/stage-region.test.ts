@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { S3Client } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { resolveDeployment } from '../../lib/deploy/deployment.ts';
 import { runCli } from '../support/cli.ts';
 import { runScript } from '../support/run-script.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
@@ -128,39 +129,20 @@ test('DR10: variables of osls that choose the same credentials are accepted', as
   expect([...regions]).toEqual(['eu-west-1']);
 });
 
-test.for(['', ' --yes'])(
-  'DR16: a script that runs deploy%s must name the region of a new stage',
-  async (flag) => {
-    emptyAccount();
-
-    expect(await runCli(`deploy --stage prod${flag}`, { env: shell(PROFILE) })).toMatchObject({
-      code: 2,
-      err: expect.stringContaining(
-        `create varve-prod in account ${ACCOUNT} in eu-west-1; to do that, add --region eu-west-1`,
-      ),
-    });
-  },
-);
-
-test('DR16: on a terminal, deploy asks before it creates a stage in a configured region', async () => {
-  emptyAccount();
-  const terminal = { isTTY: true, isInputTTY: true, input: ['\n'] };
-
-  const { code, err } = await runCli('deploy --stage prod', { env: shell(PROFILE), ...terminal });
-
-  expect(code).toBe(1);
-  expect(err).toContain(`Create varve-prod in account ${ACCOUNT} in eu-west-1? [y/N]`);
-});
-
 test.for([
   ['Prod', 'us-east-1', 'at most 34 lower-case'],
   ['a'.repeat(35), 'us-east-1', 'at most 34 lower-case'],
   ['a'.repeat(30), 'ap-southeast-2', 'at most 29 lower-case'],
-  ['a'.repeat(34), 'us-east-1', 'this would create'],
 ])("DR14: the name %s must fit its bucket's in %s", async ([stage, AWS_REGION, reason]) => {
   emptyAccount();
 
   const { err } = await runCli(`deploy --stage ${stage}`, { env: shell({ AWS_REGION }) });
 
   expect(err).toContain(reason);
+});
+
+test("DR14: the longest name that fits its bucket's is accepted", async () => {
+  const options = { stage: 'a'.repeat(34), region: 'us-east-1' };
+
+  expect(await resolveDeployment(options, shell())).toMatchObject({ region: 'us-east-1' });
 });

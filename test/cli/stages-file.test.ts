@@ -177,49 +177,6 @@ test.for([
   expect(() => new Varve(new Stack(new App(), 'shop'), 'Varve', props)).toThrow(reason);
 });
 
-/** An account whose stage `prod` has a key and 2 GB. */
-function deployedWithKey(): void {
-  const Statement = [{ Action: ['kms:Decrypt'], Resource: [KEY] }];
-  const Resources = {
-    ApiLambdaFunction: { Properties: { MemorySize: 2048 } },
-    AccountPolicy: { Properties: { PolicyDocument: { Statement } } },
-  };
-  fakeStage(() => xml({ Account: ACCOUNT, TemplateBody: JSON.stringify({ Resources }) }));
-}
-
-test.for([
-  ['no file', '', ['memory_mb', 'kms_key']],
-  ['a file without the section', ` --stages ${RELEASED}`, ['memory_mb', 'kms_key']],
-  ['only the key', ` --param kms_key=${KEY}`, ['memory_mb']],
-  ['another key', ` --param kms_key=${KEY}0 --param memory_mb=1024`, ['kms_key']],
-] as const)(
-  'DR15: with %s, a script is refused, and told what would go',
-  async ([, flags, names]) => {
-    deployedWithKey();
-
-    const { code, err } = await runCli(`deploy --stage prod --region eu-west-1${flags}`, {
-      env: shell(),
-    });
-
-    expect([code, err.match(/(?<=^varve: {3})\w+/gm)]).toEqual([2, names]);
-    expect(err).toContain('add --yes');
-  },
-);
-
-test('DR15: on a terminal, deploy asks before it removes a setting, and the default is no', async () => {
-  deployedWithKey();
-  const terminal = { isTTY: true, isInputTTY: true, input: ['\n'] };
-
-  const { code, err } = await runCli('deploy --stage prod --region eu-west-1', {
-    env: shell(),
-    ...terminal,
-  });
-
-  expect(code).toBe(1);
-  expect(err).toContain(`kms_key: ${KEY} (messages are unreadable`);
-  expect(err).toContain('Remove these settings from varve-prod? [y/N]');
-});
-
 test('the reference names every setting', () => {
   const reference = readFileSync('docs/reference/stage-settings.md', 'utf8');
 

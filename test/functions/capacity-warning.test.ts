@@ -5,9 +5,9 @@ import { App, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Varve } from '../../lib/deploy/cdk/varve.ts';
 import { accountChecks } from '../../lib/deploy/stage/account-checks.ts';
-import { ACCOUNT, fakeStage, shell, xml } from '../cli/fake-account.ts';
-import { runCli } from '../support/cli.ts';
+import { fakeStage } from '../cli/fake-account.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
+import { pluginWith } from './plugin-with.ts';
 import { TEMPLATE } from './small-template.ts';
 
 describe.each([
@@ -15,14 +15,16 @@ describe.each([
   ['all', 0, []],
   ['true', 16, []],
 ])('auto_express %s with %i write units', (value, units, expected) => {
-  test('T19: the warnings of varve deploy', async () => {
-    fakeStage((action) => (action === 'GetCallerIdentity' ? xml({ Account: ACCOUNT }) : undefined));
-    const params = `--param auto_express=${value} --param table_read_units=${units} --param table_write_units=${units}`;
+  test('T19: the warnings of a deployment', () => {
+    const { hooks, notices } = pluginWith({
+      auto_express: value,
+      table_read_units: String(units),
+      table_write_units: String(units),
+    });
 
-    // It stops before osls, because no flag names the region of the new stage.
-    const { err } = await runCli(`deploy ${params}`, { env: shell({ AWS_REGION: 'eu-west-1' }) });
+    hooks['package:initialize']();
 
-    expect(err.match(/warning: .*/g) ?? []).toEqual(expected);
+    expect(notices()).toEqual(expected);
   });
 
   test('T19: the warnings of the construct', () => {

@@ -3,21 +3,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { qualify } from '../../lib/cli/qualify/qualify.ts';
-import { DeployPlugin } from '../../lib/deploy/deploy-plugin.ts';
 import { settingsOf } from '../../lib/deploy/stages-file.ts';
 import { denied, fakeStage, xml } from '../cli/fake-account.ts';
 import { fullTest } from '../support/full-test.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
+import { pluginWith } from './plugin-with.ts';
 
 const refusal = (mb: number) =>
   `Resource handler returned message: "'MemorySize' value failed to satisfy constraint: Member must have value less than or equal to ${mb} (Service: Lambda, Status Code: 400)"`;
-
-function pluginWith(param: Record<string, string>) {
-  const service = { custom: { settings: settingsOf({ stage: 'prod', param }) } };
-  const notice = vi.fn();
-  const { hooks } = new DeployPlugin({ service, classes: { Error } }, {}, { log: { notice } });
-  return { hooks, notices: () => notice.mock.calls.flat() };
-}
 
 test.each([
   [refusal(512), {}, ['add --param memory_mb=512 --param maintain_memory_mb=512, or']],

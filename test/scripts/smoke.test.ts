@@ -45,7 +45,7 @@ const hangOn = (pattern) => (incoming, outgoing) => {
 test('passes against a working server and deletes only its own streams', async () => {
   const { code, output } = await smoke([`${server.url}/`]).result;
 
-  expect(output).toContain('6 passed, 0 failed, 0 skipped');
+  expect(output).toContain('7 passed, 0 failed, 0 skipped');
   expect(code).toBe(0);
   await expectCleanedUp();
 });

@@ -2,6 +2,7 @@
 import process from 'node:process';
 import { connect } from '../../client/connect.ts';
 import { warnOnConsole } from '../../client/shared/options.ts';
+import { requireFunctionNode } from '../../system/function-node.ts';
 import { asFields } from '../../wire/fields.ts';
 import { openStore } from './open-store.ts';
 import { type ArchiveResult, runArchive } from './run-archive.ts';
@@ -24,6 +25,7 @@ export type ArchiveHandler = (
 
 /** The handler reads from `VARVE_URL`. It stops before the function's timeout, and the next call continues. */
 export function archiveHandler(options: ArchiveOptions): ArchiveHandler {
+  requireFunctionNode();
   for (const field of ['streams', 'destination'])
     if (typeof asFields(options)[field] !== 'string')
       throw new TypeError(

@@ -47,7 +47,7 @@ function compile(esbuild: Compiler, path: string): Promise<Output> {
     outdir: dirname(path),
     write: false,
     platform: 'node',
-    target: 'node24',
+    target: 'node26',
     sourcemap: 'inline',
     sourcesContent: false,
     logLevel: 'silent',

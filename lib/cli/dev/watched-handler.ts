@@ -118,7 +118,7 @@ export class WatchedHandler {
       external,
       platform: 'node',
       format: 'esm',
-      target: 'node24',
+      target: 'node26',
       sourcemap: 'inline',
       sourcesContent: false,
       logLevel: 'silent',

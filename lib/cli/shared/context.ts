@@ -1,12 +1,12 @@
 /** Gives commands their client and output, configured by the global options. */
 
 import { once } from 'node:events';
-import { createInterface } from 'node:readline/promises';
 import { type Client, connect } from '../../client/connect.ts';
 import { headerWarnings, type Warning, warningsOf } from '../../client/shared/options.ts';
 import { printable, printableLines } from '../../core/quote.ts';
 import { UsageError } from '../../core/usage-error.ts';
 import { loadEach, optional } from '../../reports/loading.ts';
+import { confirm } from '../../system/confirm.ts';
 import { asFields } from '../../wire/fields.ts';
 import { type Address, parseAddress } from './address.ts';
 import { rejectWrappedResult } from './foreign-responses.ts';
@@ -139,12 +139,7 @@ export class Context {
   /** The question must say where the command acts. */
   async ask(question: string, yes: boolean | undefined): Promise<void> {
     const { stdin: input, stderr: output } = this.host;
-    if (!this.asks(yes)) return;
-    const prompt = createInterface({ input, output });
-    const reply = await prompt
-      .question(`${printable(question)} [y/N] `)
-      .finally(() => prompt.close());
-    if (!/^y(?:es)?$/i.test(reply.trim())) throw new Error('cancelled');
+    if (this.asks(yes)) await confirm(question, { input, output });
   }
 
   /** Turns Ctrl-C and SIGTERM into an abort. */

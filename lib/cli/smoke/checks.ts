@@ -1,6 +1,7 @@
 /** The smoke checks. Most cover behaviour that depends on AWS itself and that an emulator cannot confirm. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect, isDeepStrictEqual } from 'node:util';
+import { zstdCompressSync } from 'node:zlib';
 import { EventParser } from '../../client/read/event-parser.ts';
 import { StatusError, type Target } from './target.ts';
 
@@ -52,6 +53,19 @@ export const CHECKS: readonly Check[] = [
         messages.map(({ base64 }) => base64),
         sent,
       );
+    },
+  },
+  {
+    name: 'truncated body',
+    hint: "Early releases of Node 26 store part of such a body. Let Lambda update the functions' runtime.",
+    async run({ target, stream }) {
+      const frame = zstdCompressSync('one line of a log\n'.repeat(100));
+      const headers = { 'content-type': 'text/plain', 'content-encoding': 'zstd' };
+      const body = Buffer.concat([frame, frame.subarray(0, -1)]);
+      const { status } = await target
+        .request(`POST ${stream}/messages`, { headers, body })
+        .catch((error: unknown) => (error instanceof StatusError ? error : Promise.reject(error)));
+      expectEqual('status for a truncated zstd body', status, 400);
     },
   },
   {

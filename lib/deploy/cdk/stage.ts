@@ -30,6 +30,7 @@ import { parseScope } from '../../core/access/permission.ts';
 import { quotaAdvice } from '../../core/push/invocations.ts';
 import { PUSH_FIELDS, TIMEOUT_MS_MAX } from '../../core/push/parse-target.ts';
 import { parseDuration } from '../../core/values/duration.ts';
+import { DEFAULT_SETTINGS } from '../stage-settings.ts';
 import type { Derived } from './changed-definitions.ts';
 import {
   type Definitions,
@@ -260,7 +261,7 @@ export class VarveStage extends Construct {
     const stack = Stack.of(this);
     const apply = new LambdaFunction(this, 'ApplyDefinitions', {
       description: "Applies Varve's definitions during a deployment",
-      runtime: new Runtime('nodejs24.x', RuntimeFamily.NODEJS),
+      runtime: new Runtime(DEFAULT_SETTINGS.runtime, RuntimeFamily.NODEJS),
       code: Code.fromAsset(built('cdk')),
       handler: 'apply-definitions.handler',
       memorySize: 512,

@@ -15,8 +15,8 @@ import {
 } from 'aws-cdk-lib';
 import type { CfnTable } from 'aws-cdk-lib/aws-dynamodb';
 import { type CfnManagedPolicy, type CfnRole, PolicyStatement } from 'aws-cdk-lib/aws-iam';
-import type { CfnFunction } from 'aws-cdk-lib/aws-lambda';
-import { Asset } from 'aws-cdk-lib/aws-s3-assets';
+import { CfnFunction } from 'aws-cdk-lib/aws-lambda';
+import { Asset, type AssetProps } from 'aws-cdk-lib/aws-s3-assets';
 import type { CfnInclude } from 'aws-cdk-lib/cloudformation-include';
 import type { Construct } from 'constructs';
 import { deployedUrlOnEmulator } from '../../core/emulator-url.ts';
@@ -89,26 +89,17 @@ export class Varve extends VarveStage {
     const resources = include(this, this.#template, parameters);
     this.resources = resources;
     this.#warnOfCapacity(parameters);
-    this.#configureFunctions(folder);
+    this.#configureFunctions(props.template);
     this.acknowledge(this.resources, ACKNOWLEDGED);
     suppressWildcards(resources);
-    for (const name of ['Url', 'ScopedUrl']) {
-      if (!emulator || !this.#template.Outputs[name]) continue;
-      this.resources.getOutput(name).value = deployedUrlOnEmulator(emulator, this.output(name));
-    }
-    for (const [name, { Type }] of Object.entries(emulator ? this.#template.Resources : {})) {
-      // `connect()` signs only for AWS hosts. On AWS, such a URL stays closed, because no policy makes it public.
-      if (Type === 'AWS::Lambda::Url')
-        this.resources.getResource(name).addPropertyOverride('AuthType', 'NONE');
-    }
-    for (const name of emulator ? ['Bucket', 'Table'] : [])
-      this.resources.getResource(name).applyRemovalPolicy(RemovalPolicy.DESTROY);
+    if (emulator) this.#adaptToEmulator(emulator);
     const url = this.#template.Resources['ApiLambdaFunctionUrl'];
     if (props.definitions && url?.Properties['AuthType'] !== 'AWS_IAM')
       throw new Error('definitions need url_authorizer aws_iam; with tokens, use varve apply');
     this.#applyDefinitions(parameters);
     this.#chooseAssist(resources, props);
-    if (!emulator) this.noteFirstDeployment();
+    if (emulator) this.#labelRuntimes();
+    else this.noteFirstDeployment();
   }
 
   protected override output(name: string): string {
@@ -123,6 +114,27 @@ export class Varve extends VarveStage {
     return policyDocument.Statement.filter((one: Fields) => one['Action']).map((one: Fields) =>
       PolicyStatement.fromJson({ ...one, Resource: Token.asString(one['Resource']) }),
     );
+  }
+
+  #adaptToEmulator(emulator: string): void {
+    for (const name of ['Url', 'ScopedUrl']) {
+      if (!this.#template.Outputs[name]) continue;
+      this.resources.getOutput(name).value = deployedUrlOnEmulator(emulator, this.output(name));
+    }
+    for (const [name, { Type }] of Object.entries(this.#template.Resources)) {
+      // `connect()` signs only for AWS hosts. On AWS, such a URL stays closed, because no policy makes it public.
+      if (Type === 'AWS::Lambda::Url')
+        this.resources.getResource(name).addPropertyOverride('AuthType', 'NONE');
+    }
+    for (const name of ['Bucket', 'Table'])
+      this.resources.getResource(name).applyRemovalPolicy(RemovalPolicy.DESTROY);
+  }
+
+  /** Also that of the function that applies definitions. */
+  #labelRuntimes(): void {
+    for (const child of this.node.findAll())
+      if (child instanceof CfnFunction)
+        child.addPropertyOverride('Runtime', EMULATOR_SETTINGS.runtime);
   }
 
   /** It may fail `cdk synth --strict`, because no earlier release accepted these parameters (SPEC CDK4). */
@@ -155,17 +167,14 @@ export class Varve extends VarveStage {
     Aspects.of(resources).add({ visit }, { priority: AspectPriority.MUTATING });
   }
 
-  #configureFunctions(folder: string): void {
-    const archives = readdirSync(folder).filter((name) => name.endsWith('.zip'));
+  #configureFunctions(folder: string | undefined): void {
     // IAM alone limits the targets. Listing them here would be a dependency cycle if one also publishes.
     const anyFunction = functionArn(this, { account: '*', resourceName: '*' });
     for (const [id, { Type, Properties }] of Object.entries(this.#template.Resources)) {
       if (Type !== 'AWS::Lambda::Function') continue;
-      const archive = archives.find((name) => JSON.stringify(Properties['Code']).includes(name));
-      if (archive === undefined)
-        throw new Error(`${folder} lacks the archive of ${id}; run varve template again`);
-      const asset = new Asset(this, `${id}Code`, { path: join(folder, archive) });
       const resource = this.resources.getResource(id) as CfnFunction;
+      const source = folder ? archiveIn(folder, id, Properties['Code']) : bundleOf(resource);
+      const asset = new Asset(this, `${id}Code`, source);
       resource.code = { s3Bucket: asset.s3BucketName, s3Key: asset.s3ObjectKey };
       resource.addPropertyOverride('Environment.Variables.VARVE_PUSH_FUNCTIONS', anyFunction);
     }
@@ -217,6 +226,21 @@ export class Varve extends VarveStage {
         resource.node.addDependency(this.resources.getResource(id));
     }
   }
+}
+
+function archiveIn(folder: string, id: string, code: unknown): AssetProps {
+  const archives = readdirSync(folder).filter((name) => name.endsWith('.zip'));
+  const archive = archives.find((name) => JSON.stringify(code).includes(name));
+  if (archive !== undefined) return { path: join(folder, archive) };
+  throw new Error(`${folder} lacks the archive of ${id}; run varve template again`);
+}
+
+/** The package's own template has no archives, so CDK packs the files that serverless.yml names for the function. */
+function bundleOf({ handler = '' }: CfnFunction): AssetProps {
+  const [bundle] = handler.split('.');
+  const files = [`${bundle}.js`, `${bundle}.cjs`, 'dist/NOTICES.txt', 'dist/late/*.cjs'];
+  const included = ['dist', 'dist/late', ...files];
+  return { path: built(''), exclude: ['**', ...included.map((path) => `!${path}`)] };
 }
 
 /** Every parameter gets a value, so none of them becomes a parameter of the user's stack. */

@@ -2,9 +2,8 @@
 import timers from 'node:timers/promises';
 import { type Account, MissingPermission } from './account.ts';
 import { emptyBucket } from './empty-bucket.ts';
-import type { Stage } from './stage.ts';
+import { CODE_BUCKET, type Stage } from './stage.ts';
 
-const CODE_BUCKET = 'ServerlessDeploymentBucket';
 const CLIENT_POLICIES = ['ClientPolicy', 'ScopedClientPolicy'];
 
 /** Changes nothing before `confirm` resolves. That gets a warning if a check could not run. */

@@ -13,7 +13,7 @@ import type { DeployedTemplate } from './stage.ts';
 /** Describes each setting that returns to its default without being `stated`, and a `kms_key` that loses a key. */
 export function removedSettings(
   template: DeployedTemplate,
-  { settings, stated }: ResolvedSettings,
+  { settings, stated }: Pick<ResolvedSettings, 'settings' | 'stated'>,
 ): string[] {
   const deployed = deployedSettings(template);
   const keys = settings.kms_key.split(',');

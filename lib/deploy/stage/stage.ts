@@ -56,6 +56,9 @@ export const REQUIRED_FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as cons
 export const FUNCTIONS = [...REQUIRED_FUNCTIONS, 'assist'] as const;
 export const ASSIST_CALLERS = ['deliver', 'maintain'] as const;
 
+/** Every stack of osls has this resource. */
+export const CODE_BUCKET = 'ServerlessDeploymentBucket';
+
 interface DeployedFunction {
   readonly Configuration: {
     readonly Role: string;

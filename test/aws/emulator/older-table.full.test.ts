@@ -26,10 +26,12 @@ import { createAwsStore } from '../../support/aws/aws-store.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { runScript } from '../../support/run-script.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
-import { isUnavailable, LAST_RELEASE, unpackRelease } from '../../upgrade/released-build.ts';
+import { isUnavailable, unpackRelease } from '../../upgrade/released-build.ts';
 import { call, MINUTE_MS } from '../../upgrade/retry-ledger.ts';
 import { builderOf, deploy } from './built-stage.ts';
 
+/** 0.11.0, which serves both layouts. */
+const BRIDGE = '07777d8c';
 /** 0.10.0, the last release of layout 13. */
 const OLD_RELEASE = '862c9fd8';
 const PATIENCE = { timeout: 120_000, interval: 250 };
@@ -38,7 +40,7 @@ const ORDERS_PER_STEP = 10;
 describe.skipIf(isUnavailable(OLD_RELEASE))('a table of 0.10.0', { timeout: 1_200_000 }, () => {
   test('U2 U4: its stage comes to this build under traffic, and no call of the client rejects', async () => {
     using old = unpackRelease(OLD_RELEASE, ['.']);
-    using last = unpackRelease(LAST_RELEASE, ['.']);
+    using last = unpackRelease(BRIDGE, ['.']);
     const stage = await deployStage(old.path);
     await using traffic = await startTraffic(stage.client);
     async function expectServedBy(version: string): Promise<void> {
@@ -75,7 +77,7 @@ describe.skipIf(isUnavailable(OLD_RELEASE))('a table of 0.10.0', { timeout: 1_20
     using folder = temporaryFolder();
     const open = (name: string, build?) => deploy(store, join(folder.path, name), build);
     const old = await (await open('old', builderOf(OLD_RELEASE))).coldUrl();
-    const last = await (await open('last', builderOf(LAST_RELEASE))).coldUrl();
+    const last = await (await open('last', builderOf(BRIDGE))).coldUrl();
     const { coldUrl, log } = await open('current');
     const current = await coldUrl();
     const accepted: string[] = [];

@@ -54,7 +54,7 @@ function environmentOf({ urls, rootCertificate }: StandIns, table: string, memor
     NODE_EXTRA_CA_CERTS: rootCertificate,
     AWS_EC2_METADATA_DISABLED: 'true',
     AWS_REGION: 'us-east-1',
-    AWS_EXECUTION_ENV: 'AWS_Lambda_nodejs24.x',
+    AWS_EXECUTION_ENV: 'AWS_Lambda_nodejs26.x',
     AWS_LAMBDA_FUNCTION_NAME: 'bench',
     AWS_LAMBDA_FUNCTION_MEMORY_SIZE: String(memoryMb),
     AWS_LAMBDA_INITIALIZATION_TYPE: 'on-demand',

@@ -62,7 +62,7 @@ describe('the local stack', () => {
   test('passes the smoke test', async () => {
     const { output } = await runScript(['lib/cli/varve.ts', 'smoke', url]).result;
 
-    expect(output).toContain('6 passed, 0 failed, 0 skipped');
+    expect(output).toContain('7 passed, 0 failed, 0 skipped');
   });
 
   test('runs the demo, including retention by schedule', {

@@ -15,7 +15,6 @@ import {
 import { osls, ownerOf, REGION, STACK } from '../../../scripts/local/deploy.ts';
 import { type Emulator, startEmulator } from '../../../scripts/local/emulator.ts';
 import { IS_FULL } from '../../support/full-run.ts';
-import { lambdaNode } from '../../support/lambda/lambda-node.ts';
 import { describeStage, type Stage, stageVariable } from './stage.ts';
 import { type StandIn, startStandIn } from './stand-in.ts';
 
@@ -112,7 +111,7 @@ async function deployAndTest(emulator: Emulator, second: Emulator | undefined): 
 
 async function main(): Promise<number> {
   say('starts the emulator');
-  const options = { auth: true, node: await lambdaNode() };
+  const options = { auth: true };
   const emulator = await startEmulator(options);
   let second: Emulator | undefined;
   try {

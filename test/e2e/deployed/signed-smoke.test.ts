@@ -16,6 +16,6 @@ test('the smoke test signs its requests, and skips what an HTTP API cannot do', 
 
   expect(await smoke.result).toEqual({
     code: 0,
-    output: expect.stringContaining('4 passed, 0 failed, 2 skipped'),
+    output: expect.stringContaining('5 passed, 0 failed, 2 skipped'),
   });
 });

@@ -5,7 +5,6 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { ownerEnvironment } from '../../../scripts/local/deploy.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';
-import { lambdaNode } from '../../support/lambda/lambda-node.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -17,7 +16,7 @@ export interface StandIn {
 export async function startStandIn(endpoint: string): Promise<StandIn> {
   const store = await createAwsStore();
   const child = spawn(
-    await lambdaNode(),
+    process.execPath,
     ['--no-warnings', 'test/support/lambda/lambda-runtime.ts', 'dist/api.js', 'url'],
     {
       cwd: ROOT,

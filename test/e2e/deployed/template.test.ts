@@ -224,7 +224,7 @@ test.for(['--emulator=http://127.0.0.1:4566', '--stage=local'])(
   "DR17: with %s, an emulator's settings are values of the template, which no stack keeps",
   async (flag) => {
     using folder = temporaryFolder();
-    const flags = [flag, `--out=${folder.path}`];
+    const flags = [flag, '--param=scoped_api=enabled', `--out=${folder.path}`];
     await runScript(['lib/cli/varve.ts', 'template', ...flags]).result;
 
     const template = JSON.parse(readFileSync(join(folder.path, 'template.json'), 'utf8'));
@@ -236,8 +236,15 @@ test.for(['--emulator=http://127.0.0.1:4566', '--stage=local'])(
     }
     expect(template.Resources.ApiLambdaFunction.Properties).toMatchObject({
       MemorySize: 512,
+      Runtime: 'nodejs24.x',
       Environment: { Variables: { VARVE_INSECURE: 'true' } },
     });
+    const urls = Object.keys(template.Outputs).filter((name) => name.endsWith('Url'));
+    expect(urls).toContain('Url');
+    for (const name of urls)
+      expect(JSON.stringify(template.Outputs[name].Value).includes('_aws/lambda-url'), name).toBe(
+        flag.includes('emulator'),
+      );
   },
 );
 

@@ -11,7 +11,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test } from 'vitest';
 import { LAYOUT_VERSION } from '../../../lib/core/layout.ts';
 import { withStack } from '../../../lib/deploy/stack.ts';
-import { settingsOf } from '../../../lib/deploy/stages-file.ts';
+import { resolveSettings } from '../../../lib/deploy/stages-file.ts';
 import { LAYOUT_KEY } from '../../../lib/stores/aws/shared/table-layout.ts';
 import { osls, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
@@ -45,21 +45,23 @@ test.each([
   [LAYOUT_VERSION + 1, 'supports layouts up to'],
 ])('U6: a deployment refuses a table of layout %i', async (version, reason) => {
   await setLayout(version);
-  await expect(osls(['deploy'], endpoint)).rejects.toThrow(reason);
+  await expect(osls(['deploy', '--yes'], endpoint)).rejects.toThrow(reason);
 });
 
 test('FD12: a deployment without serving_table refuses a table that was replaced', async () => {
   await setLayout(9_999, { r: { S: 'restored' } });
   onTestFinished(() => setLayout(LAYOUT_VERSION));
-  await expect(osls(['deploy'], endpoint)).rejects.toThrow(/serving_table .* set to restored/);
+  await expect(osls(['deploy', '--yes'], endpoint)).rejects.toThrow(
+    /serving_table .* set to restored/,
+  );
 });
 
 async function failDeployment(stage: string, param: Record<string, string> = {}) {
   // Fails after the functions have been updated.
   const broken = `{ Type: AWS::S3::BucketPolicy, DependsOn: ApiLambdaFunction, Properties: { Bucket: !GetAtt Bucket.Missing } }`;
-  const deployed = withStack(settingsOf({ stage, param }), (cwd) => {
+  const deployed = withStack({ region: REGION, ...resolveSettings({ stage, param }) }, (cwd) => {
     appendFileSync(join(cwd, 'serverless.yml'), `  - Resources: { Broken: ${broken} }\n`);
-    const args = [OSLS, 'deploy', '--stage', stage, '--region', REGION];
+    const args = [OSLS, 'deploy', '--yes', '--stage', stage, '--region', REGION];
     return promisify(execFile)(process.execPath, args, { cwd, env: { HOME: cwd, ...environment } });
   });
 
@@ -124,7 +126,7 @@ fullTest('U5: a failed deployment leaves the layout as it is', async () => {
 
 test('U5: a deployment without the check upgrades the table unless it is told not to', async () => {
   await setLayout(4);
-  await osls(['deploy'], endpoint, { param: { upgrade: 'false', check_layout: 'false' } });
+  await osls(['deploy', '--yes'], endpoint, { param: { upgrade: 'false', check_layout: 'false' } });
   expect(await layout()).toMatchObject({ version: 4 });
 
   expect(

@@ -93,6 +93,7 @@ export default defineConfig({
       part({ name: 'region', files: 'test/e2e/deployed/second-region.test.ts', order: 11 }),
       part({ name: 'backlog', files: 'test/e2e/deployed/backlog/*.test.ts', order: 12 }),
       part({ name: 'console', files: 'test/e2e/deployed/console.full.test.ts', order: 13 }),
+      part({ name: 'clone', files: 'test/e2e/deployed/clone.test.ts', order: 14 }),
     ],
   },
 });

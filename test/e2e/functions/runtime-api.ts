@@ -10,7 +10,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { lambdaNode } from '../../support/lambda/lambda-node.ts';
 
 const VERSION = '4.0.2';
 const SHA256 = '28e042f42f6da655e72eef9190e4ab566141d2eccc5408429642a730b10b4646';
@@ -34,7 +33,7 @@ export async function startRuntime(cwd, env) {
   await once(server, 'listening');
   const exited = new AbortController();
   const requests = on(server, 'request', { signal: exited.signal });
-  const child = spawn(await lambdaNode(), ['--require', './no-native.cjs', 'package/index.mjs'], {
+  const child = spawn(process.execPath, ['--require', './no-native.cjs', 'package/index.mjs'], {
     cwd,
     stdio: ['ignore', 'inherit', 'inherit'],
     env: {

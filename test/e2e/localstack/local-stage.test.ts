@@ -73,7 +73,7 @@ async function namesOfStage(): Promise<string[]> {
 test('the smoke test sees a publish, a read, a stored offset, a delayed message and a group', async () => {
   const { output } = await runScript(['lib/cli/varve.ts', 'smoke', url]).result;
 
-  expect(output).toContain('6 passed, 0 failed, 0 skipped');
+  expect(output).toContain('7 passed, 0 failed, 0 skipped');
 });
 
 test('a real file comes back unchanged', async () => {

@@ -128,7 +128,7 @@ export function testArchives({ at, sh, env, emulator }) {
       new CreateFunctionCommand({
         FunctionName: name,
         Role: Role.Arn,
-        Runtime: 'nodejs24.x',
+        Runtime: 'nodejs26.x',
         Handler: 'index.handler',
         Timeout: 60,
         Code: { ZipFile: readFileSync(at(PROJECT, 'publisher.zip')) },
@@ -139,8 +139,8 @@ export function testArchives({ at, sh, env, emulator }) {
     return JSON.parse(Payload.transformToString());
   }
 
-  // The other two get their archives from the same packaging.
-  test.for(IS_FULL ? Object.keys(DEPLOYMENTS) : ['deploy'])(
+  // A template gets its archives from the same packaging as a deployment.
+  test.for(IS_FULL ? Object.keys(DEPLOYMENTS) : ['deploy', 'cdk'])(
     'DR8: those of %s serve every route, and a function with the Node transport publishes',
     async (stage) => {
       await DEPLOYMENTS[stage]();

@@ -14,7 +14,7 @@ const varve = new Varve(data, 'Varve', { stage: 'prod', definitions: { queues } 
 const handler = (stack, id, seconds = 3) =>
   new lambda.Function(stack, id, {
     code: lambda.Code.fromInline('exports.handler = () => {}'),
-    runtime: lambda.Runtime.NODEJS_24_X,
+    runtime: lambda.Runtime.NODEJS_26_X,
     handler: 'index.handler',
     timeout: Duration.seconds(seconds),
   });

@@ -163,14 +163,18 @@ describe('from a tarball', () => {
 
   describe('on an older Node', () => testOlderNodes({ at, sh, install, serve }));
 
-  test('has licence notices beside each bundle and in each archive', () => {
+  test('has licence notices beside each bundle and in each archive, and ships no archive', async () => {
     const built = (...names) => at('tarball/node_modules/varve/build', ...names);
     for (const name of ['dist', 'cdk', 'scripts/local'])
       expect(readFileSync(built(name, 'NOTICES.txt'), 'utf8')).toContain('Apache License');
-    const archives = readdirSync(built('template')).filter((name) => name.endsWith('.zip'));
+    expect(readdirSync(built('template'))).toEqual(['template.json']);
+    await sh('tarball', 'node_modules/.bin/varve template --out notices');
+    const archives = readdirSync(at('tarball/notices')).filter((name) => name.endsWith('.zip'));
     expect(archives.length).toBeGreaterThanOrEqual(5);
     for (const name of archives)
-      expect(readFileSync(built('template', name)).includes('dist/NOTICES.txt'), name).toBe(true);
+      expect(readFileSync(at('tarball/notices', name)).includes('dist/NOTICES.txt'), name).toBe(
+        true,
+      );
   });
 
   test('is clean under publint and attw', async () => {
@@ -453,9 +457,15 @@ describe('the serverless guides', () => {
       console.log(JSON.stringify({ errors, jwt, ...template.toJSON() }));`,
     );
     await run(
-      `cp -r ../node_modules/varve/build/template jwt; sed -i 's/"AWS_IAM"/"NONE"/g' jwt/template.json`,
+      `../node_modules/.bin/varve template --out jwt; sed -i 's/"AWS_IAM"/"NONE"/g' jwt/template.json`,
     );
     const { errors, jwt, Parameters, Resources } = JSON.parse(await run('node props.mjs'));
+    const functions = Object.values(Resources).filter(
+      ({ Type }) => Type === 'AWS::Lambda::Function',
+    );
+    expect(functions.map(({ Properties }) => Properties.Runtime)).toEqual(
+      Array(7).fill('nodejs26.x'),
+    );
     expect(jwt.VarveStackTable04640444.Properties).not.toHaveProperty('DeletionProtectionEnabled');
     expect(jwt.VarveDefinitionsB0E41D05.Properties).toMatchObject({
       Document: '{}',

@@ -1,11 +1,10 @@
-/** What runs in users' Lambda functions works on a Node that is too old for the rest of the package. */
+/** The client works on a Node that is too old for the rest of the package. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import { VERSION } from '../../../lib/core/version.ts';
 import { cached } from '../../../lib/system/tools.ts';
-import { lambdaNode } from '../../support/lambda/lambda-node.ts';
 
 interface Installation {
   at(...names: string[]): string;
@@ -36,12 +35,12 @@ const clientProgram = (client: string, signer: string): string =>
 
 /** Uses the project `tarball`, which has the package. */
 export function testOlderNodes({ at, sh, install, serve }: Installation): void {
-  const programs = { NODE_20: '', NODE_24: '' };
+  const programs = { NODE_22: '' };
   beforeAll(async () => {
-    programs.NODE_24 = await lambdaNode();
-    const platformPackage = basename(join(programs.NODE_24, '../..'));
-    const folder = await cached(platformPackage, '20.20.2', 'the client supports Node 20');
-    programs.NODE_20 = join(folder, 'bin/node');
+    const { platform, arch } = process;
+    const prefix = platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node';
+    const name = `${prefix}-${platform}-${arch}`;
+    programs.NODE_22 = join(await cached(name, '22.15.0', 'the client supports it'), 'bin/node');
   });
 
   /** The output includes warnings. */
@@ -57,16 +56,16 @@ export function testOlderNodes({ at, sh, install, serve }: Installation): void {
     });
 
   test.for(['varve/client/aws', 'varve/client/lambda'])(
-    'varve/client and %s work on Node 20',
+    'varve/client and %s work on Node 22.15',
     async (signer) => {
       const { url } = await serve('tarball');
       writeFileSync(at('tarball/signed.js'), clientProgram('varve/client', signer));
 
-      expect(await run('tarball', '"$NODE_20" signed.js', url)).toBe(CLIENT_OUTPUT);
+      expect(await run('tarball', '"$NODE_22" signed.js', url)).toBe(CLIENT_OUTPUT);
     },
   );
 
-  test('the client installs alone, with its types and its signer, and works on Node 20', async () => {
+  test('the client installs alone, with its types and its signer, and works on Node 22.15', async () => {
     const { url } = await serve('tarball');
     const pack = 'node "$ROOT"/scripts/pack-client.ts light tarball/node_modules/varve/build';
     await sh('.', `mkdir light; ${pack}`);
@@ -75,12 +74,12 @@ export function testOlderNodes({ at, sh, install, serve }: Installation): void {
     const tsc = '"$ROOT"/node_modules/.bin/tsc --strict --module nodenext --target es2022';
     const manifest = readFileSync(at('client/node_modules/varve-client/package.json'), 'utf8');
 
-    expect(JSON.parse(manifest).engines).toEqual({ node: '>=20.19' });
+    expect(JSON.parse(manifest).engines).toEqual({ node: '>=22.15' });
     expect(await sh('client', `${tsc} app.ts; ls node_modules`)).toBe('varve-client');
-    expect(await run('client', '"$NODE_20" app.js', url)).toBe(CLIENT_OUTPUT);
+    expect(await run('client', '"$NODE_22" app.js', url)).toBe(CLIENT_OUTPUT);
   });
 
-  test('AR9: varve/archive works on Node 24', async () => {
+  test('AR9 DR20: varve/archive works on Node 26, and names the runtime that it needs on an older one', async () => {
     const { url } = await serve('tarball');
     await connect({ url }).stream('kept').publish({ text: 'a' }, { create: true });
     writeFileSync(
@@ -90,19 +89,19 @@ export function testOlderNodes({ at, sh, install, serve }: Installation): void {
       console.log(JSON.stringify(await handler({}, { getRemainingTimeInMillis: () => 60_000 })));`,
     );
 
-    const result: unknown = JSON.parse(await run('tarball', '"$NODE_24" archive.js', url));
+    const result: unknown = JSON.parse(await run('tarball', 'node archive.js', url));
 
     expect(result).toMatchObject({ streams: 1, messages: 1, complete: true });
+    expect(await run('tarball', '("$NODE_22" archive.js || true)', url)).toContain(
+      'use the runtime nodejs26.x',
+    );
   });
 
-  test.for([
-    ['v20.20.2', 'NODE_20'],
-    ['v24.21.0', 'NODE_24'],
-  ])('the command refuses Node %s', async ([version, program]) => {
-    const command = `"$${program}" node_modules/.bin/varve --version 2>&1 >/dev/null || echo $?`;
+  test('the command refuses an older Node', async () => {
+    const command = '"$NODE_22" node_modules/.bin/varve --version 2>&1 >/dev/null || echo $?';
 
     expect(await sh('tarball', command, programs)).toBe(
-      `varve: Node 26.15 or newer is needed, but this is ${version}\n1`,
+      'varve: Node 26.15 or newer is needed, but this is v22.15.0\n1',
     );
   });
 }

@@ -19,19 +19,10 @@ class TunnelAgent extends HttpsAgent {
     ...[options, done]: Parameters<HttpsAgent['createConnection']>
   ): ReturnType<HttpsAgent['createConnection']> {
     return super.createConnection(options, (error, socket) => {
-      if (error) removeLogin(error);
       done?.(error, socket);
       if (error) socket.destroy();
     });
   }
-}
-
-/** Node 24.11, for one, puts the proxy's whole URL into the error of a refused tunnel. */
-function removeLogin(error: Error): void {
-  const message = error.message.replace(/\/\/.*@/s, '//');
-  if (message === error.message) return;
-  if (error.stack) error.stack = error.stack.replace(error.message, () => message);
-  error.message = message;
 }
 
 /** Spread this into the configuration of a client. It is empty unless the proxy was chosen. */
