@@ -41,8 +41,7 @@ export function createLocalWaker(): Waker {
       if (!isDraining && due.length > 0) wakeBatch();
     },
     watch(streamId, options) {
-      const ofStream = watches.get(streamId) ?? new Set();
-      watches.set(streamId, ofStream);
+      const ofStream = watches.getOrInsertComputed(streamId, () => new Set());
       const watch = new LocalWatch(options?.sharesReads ?? false, () => {
         ofStream.delete(watch);
         if (ofStream.size === 0 && watches.get(streamId) === ofStream) watches.delete(streamId);

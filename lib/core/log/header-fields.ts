@@ -5,21 +5,14 @@ import type { Fields } from '../values/field-table.ts';
 
 /** The last of several fields with one name wins. Text that is not a JSON object has no fields. */
 export function headerFields(text: string): Fields {
-  const parsed = parseObject(text);
-  if (parsed === undefined) return {};
-  return hasEscapes(text) ? parseEach(text, JSON.parse) : parsed;
+  return parseObject(text) ?? {};
 }
 
 /** The same with numbers as `RawNumber`. A value that is nested too deeply for that is undefined, and hides no other. */
 export function rawHeaderFields(text: string): Fields {
-  const parsed = hasEscapes(text) ? undefined : parseRawJson(text)?.value;
+  const parsed = parseRawJson(text)?.value;
   if (isRawObject(parsed)) return parsed;
-  return parseObject(text) ? parseEach(text, (json) => parseRawJson(json)?.value) : {};
-}
-
-/** In V8 13.6 (Node 24.21), JSON.parse can replace an escaped name with an earlier object's name that is spelled like the escape. */
-function hasEscapes(text: string): boolean {
-  return text.includes('\\');
+  return parseObject(text) ? parseEach(text) : {};
 }
 
 function parseObject(text: string): Fields | undefined {
@@ -31,14 +24,15 @@ function parseObject(text: string): Fields | undefined {
   }
 }
 
-/** Takes the names from the source text, which must be a valid JSON object. */
-function parseEach(text: string, parseValue: (json: string) => unknown): Fields {
+/** Parses each value by itself. The text must be a valid JSON object. */
+function parseEach(text: string): Fields {
   const fields: [name: string, value: unknown][] = [];
   let start = text.indexOf('{') + 1;
   while (text.includes('"', start)) {
     const colon = text.indexOf(':', stringEnd(text, text.indexOf('"', start)));
     const end = valueEnd(text, colon);
-    fields.push([JSON.parse(text.slice(start, colon)), parseValue(text.slice(colon + 1, end))]);
+    const value = parseRawJson(text.slice(colon + 1, end))?.value;
+    fields.push([JSON.parse(text.slice(start, colon)), value]);
     start = end + 1;
   }
   return Object.fromEntries(fields);

@@ -82,8 +82,7 @@ export class FilterTrie<Key, Value> {
     let level = this.#root;
     for (const name of filter.split('/')) {
       level.children ??= new Map();
-      const child = level.children.get(name) ?? {};
-      level.children.set(name, child);
+      const child = level.children.getOrInsert(name, {});
       level = child;
     }
     level.values ??= new Map();

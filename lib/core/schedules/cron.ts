@@ -20,11 +20,6 @@ interface Expression {
 }
 
 const expressions = new LRUCache<string, Expression>({ max: 50, memoMethod: compile });
-const zones = new LRUCache<string, Intl.DateTimeFormat>({
-  max: 500,
-  memoMethod: (timeZone) =>
-    new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' }),
-});
 
 function compile(text: string): Expression {
   const { hour, minute, second } = cronPattern(text);
@@ -50,28 +45,33 @@ export function hasDates(text: string): boolean {
   return !cronDays(text, 'UTC', LAST_CYCLE_MS).next().done;
 }
 
-/** Refuses abbreviations, which are ambiguous: to `Intl`, BST is the time of Bangladesh. */
+/** Refuses abbreviations, which are ambiguous: EST is not the time of New York in summer. */
 export function isTimeZone(name: string): boolean {
   try {
-    return zones.memo(name) && /^(?:UTC|GMT|.{4,})$/i.test(name);
+    return !!wallClockAt(name, 0) && /^(?:UTC|GMT|.{4,})$/i.test(name);
   } catch {
     return false;
   }
 }
 
-function offsetAt(zone: string, ms: number): number {
-  if (zone === 'UTC') return 0;
-  const [, sign, hours = 0, minutes = 0] =
-    /GMT(.)(\d+):(\d+)/.exec(zones.memo(zone).format(ms)) ?? [];
-  return (sign === '+' ? 1 : -1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+/** Unlike `toZonedDateTimeISO`, the constructor does not take a whole timestamp for a zone. */
+function wallClockAt(zone: string, ms: number): Temporal.ZonedDateTime {
+  const { epochNanoseconds } = Temporal.Instant.fromEpochMilliseconds(ms);
+  return new Temporal.ZonedDateTime(epochNanoseconds, zone);
+}
+
+function offsetOf({ offsetNanoseconds }: Temporal.ZonedDateTime): number {
+  return offsetNanoseconds / 1e6;
 }
 
 /** When the zone's clocks show a time, in ascending order: never if they skip it, and twice if they repeat it. */
 export function instantsAt(zone: string, wallMs: number): readonly number[] {
-  const offsets = new Set([offsetAt(zone, wallMs - DAY_MS), offsetAt(zone, wallMs + DAY_MS)]);
-  return [...offsets]
-    .filter((offset) => offsetAt(zone, wallMs - offset) === offset)
-    .map((offset) => wallMs - offset);
+  const wall = wallClockAt('UTC', wallMs).toPlainDateTime();
+  const instants = (['earlier', 'later'] as const)
+    .map((disambiguation) => wall.toZonedDateTime(zone, { disambiguation }))
+    .filter((time) => wall.equals(time))
+    .map(({ epochMilliseconds }) => epochMilliseconds);
+  return [...new Set(instants)];
 }
 
 export interface CronDay {
@@ -84,7 +84,7 @@ export interface CronDay {
 export function* cronDays(text: string, zone: string, fromMs: number): Generator<CronDay> {
   const expression = expressions.memo(text);
   const midnight = (ms: number) => ms - (ms % DAY_MS);
-  for (let day = midnight(fromMs + offsetAt(zone, fromMs)); ; day += DAY_MS) {
+  for (let day = midnight(fromMs + offsetOf(wallClockAt(zone, fromMs))); ; day += DAY_MS) {
     const match = expression.calendar.nextRun(new Date(day - 1_000));
     if (match === null) return;
     day = midnight(match.getTime());
@@ -94,14 +94,12 @@ export function* cronDays(text: string, zone: string, fromMs: number): Generator
 
 /** `day` is its midnight on the wall clock. A time that the clock skips falls on the moment of the change. */
 function timesOn(day: number, { times, isFrequent }: Expression, zone: string): CronDay {
-  let [earlierMs, changeMs] = [day - DAY_MS, day + 2 * DAY_MS];
-  const [before, after] = [offsetAt(zone, earlierMs), offsetAt(zone, changeMs)];
-  if (before === after) return { baseMs: day - before, times };
-  while (changeMs - earlierMs > 1) {
-    const middle = Math.floor((earlierMs + changeMs) / 2);
-    if (offsetAt(zone, middle) === before) earlierMs = middle;
-    else changeMs = middle;
-  }
+  const earlier = wallClockAt(zone, day - DAY_MS);
+  const change = earlier.getTimeZoneTransition('next');
+  const before = offsetOf(earlier);
+  if (change === null || change.epochMilliseconds > day + 2 * DAY_MS)
+    return { baseMs: day - before, times };
+  const [changeMs, after] = [change.epochMilliseconds, offsetOf(change)];
   const instants = times.flatMap((time) => {
     const [first, second] = [day + time - before, day + time - after];
     if (first < changeMs) return isFrequent && second >= changeMs ? [first, second] : first;

@@ -28,10 +28,6 @@ const ACCEPTED =
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
-
-/** From 0001-01-01 to 1970-01-01 in the Gregorian calendar, as RFC 3339 extends it backwards. */
-const DAYS_BEFORE_1970 = 719_162;
 
 /** A date without a time is midnight UTC, unless `requireZone` is set. */
 export function parseInstant(input: string, { requireZone = false } = {}): ParsedInstant {
@@ -64,14 +60,15 @@ function fromDateTime(match: RegExpExecArray, dateZone: string): ParsedInstant {
     .slice(1, 7)
     .map((digits) => Number(digits ?? 0));
   const [fraction = '', zone = dateZone] = match.slice(7);
-  if (month < 1 || month > 12 || day < 1 || day > daysInMonth(year, month)) {
+  const dateMs = midnightMs(year, month, day);
+  if (dateMs === undefined) {
     return reject(`${quote(text)} is not a valid calendar date: ${ACCEPTED}`);
   }
   if (zone === '') return reject(`${quote(text)} is missing a time zone: ${ACCEPTED}`);
   const aheadMs = zoneMs(zone);
   if (aheadMs === undefined) return notTime(text);
   const timeMs = hour * HOUR_MS + minute * MINUTE_MS + second * 1_000 + fractionMs(fraction);
-  return { kind: 'ok', ms: daysSince1970(year, month, day) * DAY_MS + timeMs - aheadMs };
+  return { kind: 'ok', ms: dateMs + timeMs - aheadMs };
 }
 
 /** Rounds up: a timestamp is at or after 0.4969 s exactly when it is at or after 0.497 s (SPEC O8). */
@@ -87,21 +84,13 @@ function zoneMs(zone: string): number | undefined {
   return sign === '-' ? -aheadMs : aheadMs;
 }
 
-function daysSince1970(year: number, month: number, day: number): number {
-  const past = year - 1;
-  const leapDays = Math.floor(past / 4) - Math.floor(past / 100) + Math.floor(past / 400);
-  let days = 365 * past + leapDays - DAYS_BEFORE_1970;
-  for (let earlier = 1; earlier < month; earlier++) days += daysInMonth(year, earlier);
-  return days + day - 1;
-}
-
-function daysInMonth(year: number, month: number): number {
-  if (month === 2) return isLeap(year) ? 29 : 28;
-  return [4, 6, 9, 11].includes(month) ? 30 : 31;
-}
-
-function isLeap(year: number): boolean {
-  return year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0);
+/** In UTC. Undefined if the calendar has no such day. */
+function midnightMs(year: number, month: number, day: number): number | undefined {
+  try {
+    return new Temporal.PlainDate(year, month, day).toZonedDateTime('UTC').epochMilliseconds;
+  } catch {
+    return undefined;
+  }
 }
 
 function notTime(text: string): ParsedInstant {

@@ -58,8 +58,7 @@ export class Uploads {
     const bytes = heldBytes - EXEMPT_BYTES;
     if (bytes <= 0) return void this.end(uploader);
     const progress = { bytes, ms: this.#clock.elapsedMs() };
-    const upload = this.#uploads.get(uploader) ?? { pooledBytes: 0, progress };
-    this.#uploads.set(uploader, upload);
+    const upload = this.#uploads.getOrInsert(uploader, { pooledBytes: 0, progress });
     if (bytes >= upload.progress.bytes + PROGRESS.bytes) upload.progress = progress;
     if (!upload.turn && this.#pooledBytes - upload.pooledBytes + bytes <= POOL_BYTES)
       return void this.#pool(upload, bytes);

@@ -127,7 +127,7 @@ async function findLetters(
         letters,
         search: { result: 'forbidden', queue: visible(queue) },
       });
-    else byQueue.set(queue, [...(byQueue.get(queue) ?? []), { group, runs, letters }]);
+    else byQueue.getOrInsert(queue, []).push({ group, runs, letters });
   }
   const endMs = components.clock.elapsedMs() + SEARCH_MS_MAX;
   await inWaves([...byQueue], async ([queue, wanted]) => {

@@ -78,9 +78,7 @@ async function findOriginals(
     const firstMs = record.expiresMs - windowMs;
     const dueMs = dueMsOf(repeat.id);
     const prefix = delayedIdPrefix(dueMs, firstMs);
-    const search = searches.get(prefix) ?? { firstMs, dueMs, repeats: [] };
-    search.repeats.push(repeat);
-    searches.set(prefix, search);
+    searches.getOrInsert(prefix, { firstMs, dueMs, repeats: [] }).repeats.push(repeat);
   }
   const target: DelayTarget = heldFor
     ? { kind: 'exchange', ...heldFor }

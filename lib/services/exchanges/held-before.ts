@@ -36,9 +36,7 @@ export async function findHeldBefore(
     (index, routed) => {
       if (routed.kind !== 'ok' || !undelayed.has(index)) return;
       for (const { id } of routed.holds) {
-        const indexes = passing.get(id) ?? [];
-        indexes.push(index);
-        passing.set(id, indexes);
+        passing.getOrInsert(id, []).push(index);
       }
     },
   );

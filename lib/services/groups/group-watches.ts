@@ -46,8 +46,7 @@ export class GroupWatches {
     const key = keyOf(reference);
     const watch = new GroupWatch(() => leave(false));
     const enter = () => {
-      const line = this.#lines.get(key) ?? new Map<GroupWatch, MemberName>();
-      this.#lines.set(key, line.set(watch, member));
+      const line = this.#lines.getOrInsert(key, new Map()).set(watch, member);
       return line.keys().next().value === watch;
     };
     const leave = (hasDelivered: boolean): void => {

@@ -187,8 +187,7 @@ function matchPage<One extends Range>(
     forEachSubscriber(matches, message, (replay) => {
       if (message.qos === 0 || at < replay.from || at >= replay.to) return;
       if (isCycle(message, replay.queue)) return;
-      const messages = matched.get(replay) ?? [];
-      if (messages.push(message) === 1) matched.set(replay, messages);
+      matched.getOrInsert(replay, []).push(message);
     });
   }
   return matched;

@@ -128,9 +128,9 @@ export class SharedGroups {
   }
 
   #groupOf(subscription: string): SharedGroup {
-    const group =
-      this.#bySubscription.get(subscription) ?? new SharedGroup(this.#dependencies, subscription);
-    this.#bySubscription.set(subscription, group);
-    return group;
+    return this.#bySubscription.getOrInsertComputed(
+      subscription,
+      () => new SharedGroup(this.#dependencies, subscription),
+    );
   }
 }

@@ -39,8 +39,10 @@ export function createAppendQueue(options: AppendQueueOptions): AppendQueue {
     submit: (append) =>
       new Promise((resolve, reject) => {
         const key = isPerStream ? append.stream : '';
-        const lane = lanes.get(key) ?? new Lane(options, () => lanes.delete(key));
-        lanes.set(key, lane);
+        const lane = lanes.getOrInsertComputed(
+          key,
+          () => new Lane(options, () => lanes.delete(key)),
+        );
         lane.add({ append, resolve, reject });
       }),
   };

@@ -5,7 +5,6 @@
 
 import type { RequestedDelay } from '../../core/delayed/delay.ts';
 import type { SentHeaders } from '../../core/log/deduplication-warnings.ts';
-import { headerFields } from '../../core/log/header-fields.ts';
 import { markedText } from '../../core/log/http-headers.ts';
 import type { MessageKey } from '../../core/log/idempotency.ts';
 import { MESSAGES_PER_REQUEST_MAX } from '../../core/log/limits.ts';
@@ -66,10 +65,8 @@ export interface BuiltBatch {
   readonly sentHeaders?: readonly SentHeaders[];
 }
 
-const decoder = new TextDecoder();
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
-const BACKSLASH = 0x5c;
 
 export const EMPTY_BATCH: BuiltBatch = {
   batch: { count: 0, records: new Uint8Array(), bytes: 0, jsonChecked: true },
@@ -195,11 +192,10 @@ function storedHeaders(
   path: string,
   isAmqp: boolean,
 ): Uint8Array | undefined {
-  const named = text.includes(BACKSLASH) ? headerFields(decoder.decode(text)) : parsed;
-  const plan = planHeaders(named, isAmqp);
+  const plan = planHeaders(parsed, isAmqp);
   if (plan.kind === 'reject') throw messageError(plan, path);
   if (Object.keys(parsed).length === 0) return undefined;
-  const kept = Object.hasOwn(named, 'BCC') ? withPlainName(text, named['BCC']) : text;
+  const kept = Object.hasOwn(parsed, 'BCC') ? withPlainName(text, parsed['BCC']) : text;
   // Compacting would remove the marks of HTTP headers.
   const remove = markedText(kept) ? dropFields : withoutFields;
   if (plan.dropped.length > 0) return nonEmpty(remove(kept, new Set(plan.dropped)));

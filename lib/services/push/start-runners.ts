@@ -35,8 +35,10 @@ export async function startDueRunners(
   const wakeUps = await push.wakeUps(untilMs);
   const nowMs = clock.nowMs();
   const due = wakeUps.filter(({ dueMs }) => dueMs <= nowMs);
-  const started = starts.get(push) ?? new LRUCache({ maxSize: 100_000, sizeCalculation: () => 1 });
-  starts.set(push, started);
+  const started = starts.getOrInsertComputed(
+    push,
+    () => new LRUCache({ maxSize: 100_000, sizeCalculation: () => 1 }),
+  );
   const keyOf = ({ streamId, dueMs }: WakeUp) => `${streamId} ${dueMs}`;
   const waiting = due.filter(
     (one) => Math.abs(nowMs - (started.get(keyOf(one)) ?? 0)) >= RESTART_MS,

@@ -62,10 +62,9 @@ function indexByKey(chunks: readonly StoredChunk[]): KeyIndex {
       const bytes = skipRecord(reader);
       if (key === undefined) continue;
       const name = latin1(key);
-      const messages = index.get(name) ?? [];
+      const messages = index.getOrInsert(name, []);
       const record = records.subarray(start, reader.position);
       messages.push({ base: at, count: 1, records: record, bytes, timeMs, jsonChecked });
-      index.set(name, messages);
     }
   }
   return index;

@@ -63,8 +63,7 @@ export class SharedScans {
   }
 
   open(streamId: StreamId, scan: Scan): LiveScanner {
-    const audience = this.#audiences.get(streamId) ?? { readers: 0 };
-    this.#audiences.set(streamId, audience);
+    const audience = this.#audiences.getOrInsert(streamId, { readers: 0 });
     audience.readers++;
     const reader: Reader = { audience, isLive: false };
     const source = {

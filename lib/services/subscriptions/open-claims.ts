@@ -167,8 +167,7 @@ export class OpenClaims {
   }
 
   #settle(receipt: ClaimReceipt, outcome: keyof typeof REJECTIONS): Write {
-    const receipts = this.#pending.get(outcome) ?? [];
-    if (receipts.push(receipt) === 1) this.#pending.set(outcome, receipts);
+    this.#pending.getOrInsert(outcome, []).push(receipt);
     receipt.claim.settling++;
     this.#unwritten[outcome]++;
     this.#events.settling(outcome);

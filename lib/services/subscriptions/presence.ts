@@ -153,7 +153,7 @@ export class Presence {
 
   /** Call before creating an exclusive queue. */
   own(connection: string, name: StreamName): NonNullable<QueueAttributes['owner']> {
-    this.#owned.set(connection, (this.#owned.get(connection) ?? new Set<StreamName>()).add(name));
+    this.#owned.getOrInsert(connection, new Set()).add(name);
     return { run: this.run, connection };
   }
 

@@ -19,8 +19,9 @@ import {
 } from '../../core/stored-json.ts';
 import { isFields } from '../../wire/fields.ts';
 import { isRecord } from '../../wire/record.ts';
+import { successorZone } from './retired-zones.ts';
 
-/** Throws for an invalid cron expression, which `decodeJson` also takes for damage. */
+/** Throws for an invalid cron expression or time zone, which `decodeJson` also takes for damage. */
 function isTiming(timing: unknown): boolean {
   if (!isFields(timing)) return false;
   const { at, every, cron, timezone } = timing;
@@ -30,8 +31,12 @@ function isTiming(timing: unknown): boolean {
     typeof cron === 'string' &&
     typeof timezone === 'string' &&
     !!cronPattern(cron) &&
-    isTimeZone(timezone)
+    isTimeZone(currentZone(timezone))
   );
+}
+
+function currentZone(stored: string): string {
+  return isTimeZone(stored) ? stored : successorZone(stored);
 }
 
 const isSchedule = shape<Schedule & { readonly tag: string }>({
@@ -54,9 +59,10 @@ export function decodeSchedule(
   { name, tag }: Omit<DamagedSchedule, 'isDamaged'>,
 ): (Schedule & { readonly tag: string }) | DamagedSchedule {
   const schedule = decodeJson(stored, isSchedule);
-  return schedule?.name === name && schedule.tag === tag
-    ? schedule
-    : { name, tag, isDamaged: true };
+  if (schedule?.name !== name || schedule.tag !== tag) return { name, tag, isDamaged: true };
+  const { timing } = schedule;
+  if (!('cron' in timing)) return schedule;
+  return { ...schedule, timing: { ...timing, timezone: currentZone(timing.timezone) } };
 }
 
 /** Undefined if the record is damaged. */

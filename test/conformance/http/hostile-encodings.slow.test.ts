@@ -28,9 +28,9 @@ test.for(
         [encoding, 'a part and an empty one', [of(encoding, 'ab'), of(encoding, '')], 'ab'],
         [
           encoding,
-          'a thousand parts',
-          Array<Uint8Array>(1_000).fill(of(encoding, 'a')),
-          'a'.repeat(1_000),
+          'two thousand parts',
+          Array<Uint8Array>(2_000).fill(of(encoding, 'a')),
+          'a'.repeat(2_000),
         ],
       ] as const,
   ),
@@ -65,19 +65,6 @@ test('P10: a doubly compressed body is decompressed only once', async ({ api }) 
 
 const notEncoded = { status: 400, code: 'invalid_request', field: 'Content-Encoding' };
 const tooLarge = { status: 413, code: 'request_too_large', limit: 4 * MIB };
-
-// Node 26 decodes them in one call. Lambda's Node 24 needs a call for each, so it refuses them.
-test('P6 P10: over a thousand zstd frames are stored completely or not at all', async ({ api }) => {
-  await createStream(api);
-  const body = Buffer.concat(Array<Uint8Array>(1_001).fill(of('zstd', 'a')));
-  const headers = { 'content-encoding': 'zstd', 'content-type': 'text/plain' };
-
-  const { status } = await api.call(`POST ${STREAM}/messages`, { body, headers });
-
-  expect([status, await readTexts(api)]).toEqual(
-    status === 200 ? [200, ['a'.repeat(1_001)]] : [400, []],
-  );
-});
 
 test.for([
   ['gzip', 'trailing junk', [of('gzip', 'a'), Buffer.from('junk')], notEncoded],

@@ -31,9 +31,6 @@ export interface BodySource {
 /** An oversized body is drained up to this size, or the client would see a connection reset instead of 413. */
 const SENT_BYTES_MAX = 4 * REQUEST_BYTES_MAX;
 
-/** On Node 24, each zstd frame needs a new decoder, which costs about 0.1 ms. */
-const FRAMES_MAX = 1_000;
-
 interface Inflated {
   readonly buffer: Buffer;
   /** `bytesWritten` counts the input bytes consumed. */
@@ -44,7 +41,9 @@ const INFLATE: {
   readonly [encoding: string]: (body: Uint8Array, options: object) => Promise<unknown>;
 } = {
   gzip: promisify(gunzip),
-  zstd: inflateZstd,
+  // Otherwise a last frame that ends within its first bytes counts as read.
+  zstd: (body, options) =>
+    promisify(zstdDecompress)(body, { ...options, rejectGarbageAfterEnd: true }),
   // HTTP specifies the zlib format, but some clients omit its header.
   deflate: (body, options) =>
     promisify(hasZlibHeader(body) ? inflateZlib : inflateRaw)(body, options),
@@ -154,45 +153,17 @@ async function receiveStream(
   return Buffer.concat(parts);
 }
 
-/** Decodes all input. A decoder stops at trailing bytes, and on Node 24 after one zstd frame, which would drop the rest. */
+/** Decodes all input. A decoder stops at trailing bytes, which would drop them. */
 async function inflate(sent: Uint8Array, encoding: string, limit: number): Promise<Uint8Array> {
-  const parts: Buffer[] = [];
-  let [start, size] = [0, 0];
-  do {
-    if (parts.length === FRAMES_MAX) {
-      throw notEncoded(
-        `the body has more than ${FRAMES_MAX} ${encoding} frames; compress it as one frame`,
-      );
-    }
-    const part = await inflateNext(sent.subarray(start), encoding, limit);
-    parts.push(part.buffer);
-    start += part.engine.bytesWritten;
-    size += part.buffer.length;
-    if (size > limit) throw tooLarge(limit, size);
-  } while (start < sent.length);
-  return Buffer.concat(parts);
-}
-
-async function inflateNext(rest: Uint8Array, encoding: string, limit: number): Promise<Inflated> {
+  let decoded: Inflated;
   try {
-    const options = { info: true, maxOutputLength: limit };
-    return (await INFLATE[encoding]?.(rest, options)) as Inflated;
+    decoded = (await INFLATE[encoding]?.(sent, { info: true, maxOutputLength: limit })) as Inflated;
   } catch (cause) {
     if (cause instanceof RangeError) throw tooLarge(limit, limit + 1);
     throw notEncoded(`the body is not valid ${encoding}`, cause);
   }
-}
-
-/** Node 26 counts a last frame that ends within its first bytes as read, so only a strict call can confirm the end. */
-async function inflateZstd(body: Uint8Array, options: object): Promise<unknown> {
-  const decode: (body: Uint8Array, options: object) => Promise<unknown> = promisify(zstdDecompress);
-  try {
-    return await decode(body, { ...options, rejectGarbageAfterEnd: true });
-  } catch (error) {
-    const first = (await decode(body, options)) as Inflated;
-    if (first.engine.bytesWritten === body.length) throw error;
-    return first;
-  }
+  if (decoded.engine.bytesWritten === sent.length) return decoded.buffer;
+  throw notEncoded(`the body is not valid ${encoding}: other bytes follow its end`);
 }
 
 function notEncoded(message: string, cause?: unknown): LogError {

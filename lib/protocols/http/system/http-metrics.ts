@@ -56,9 +56,7 @@ export function createHttpMetrics(meter: PrometheusMeter, bodies: BodyBudget): H
     groups: new GroupGauges(meter),
     exposition: () => meter.exposition(),
     route(template) {
-      const route = routes.get(template) ?? new RouteMetrics(template, families);
-      routes.set(template, route);
-      return route;
+      return routes.getOrInsertComputed(template, () => new RouteMetrics(template, families));
     },
   };
 }
@@ -126,8 +124,7 @@ export class RouteMetrics {
     const { requests } = this.#families;
     const counter = requests.with({ route: this.#route, method, status: String(status) });
     if (method === 'other') return counter;
-    const byStatus = this.#requests.get(method) ?? new Map<number, Counter>();
-    this.#requests.set(method, byStatus.set(status, counter));
+    this.#requests.getOrInsert(method, new Map()).set(status, counter);
     return counter;
   }
 }

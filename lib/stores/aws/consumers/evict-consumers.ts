@@ -87,8 +87,10 @@ async function findVictimsOrPostpone(
   limit: number,
 ): Promise<readonly Victim[] | 'postponed'> {
   const { clock, streams, telemetry } = context;
-  const times = nextReads.get(streams) ?? new LRUCache({ max: PACED_STREAMS_MAX });
-  nextReads.set(streams, times);
+  const times = nextReads.getOrInsertComputed(
+    streams,
+    () => new LRUCache({ max: PACED_STREAMS_MAX }),
+  );
   let dueMs = times.get(streamId) ?? 0;
   if (!isWaiting(dueMs, clock.nowMs(), RETRY_MS)) {
     const beganMs = clock.elapsedMs();

@@ -281,9 +281,7 @@ export class DueRun {
   }
 
   #lane(lane: Lane): LaneState {
-    const state = this.#lanes.get(lane) ?? { queued: new Set(), running: new Map() };
-    this.#lanes.set(lane, state);
-    return state;
+    return this.#lanes.getOrInsert(lane, { queued: new Set(), running: new Map() });
   }
 
   #track(work: () => Promise<void>): Promise<void> {

@@ -128,7 +128,7 @@ async function delayedBodies(table: Table): Promise<ReadonlyMap<StreamId, Readon
   for await (const { message, body } of timersInObjects(table)) {
     if (body.kind === 'inline') continue;
     const id = streamId(message.target.id);
-    bodies.set(id, (bodies.get(id) ?? new Set<string>()).add(delayedObjectName(id, body.ulid)));
+    bodies.getOrInsert(id, new Set()).add(delayedObjectName(id, body.ulid));
   }
   return bodies;
 }

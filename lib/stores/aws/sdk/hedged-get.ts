@@ -53,8 +53,7 @@ export function createHedgedGet({ clock, hedged }: HedgedGetOptions): HedgedGet 
 
   return {
     run(sizeClass, signal, get) {
-      const recent = durations.get(sizeClass) ?? new RecentDurations();
-      durations.set(sizeClass, recent);
+      const recent = durations.getOrInsertComputed(sizeClass, () => new RecentDurations());
       credit = Math.min(CREDIT_MAX, credit + HEDGES_PER_GET);
       const timed: typeof get = async (either) => {
         const startMs = clock.elapsedMs();

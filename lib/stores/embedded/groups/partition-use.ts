@@ -17,9 +17,7 @@ const BY_CONNECTION = new WeakMap<DatabaseSync, PartitionUse>();
 
 /** The readers and the writer of a connection share one, so that they see its writes. */
 export function partitionUseOf(database: DatabaseSync): PartitionUse {
-  const use = BY_CONNECTION.get(database) ?? new PartitionUse(database);
-  BY_CONNECTION.set(database, use);
-  return use;
+  return BY_CONNECTION.getOrInsertComputed(database, () => new PartitionUse(database));
 }
 
 export class PartitionUse {
