@@ -1,5 +1,5 @@
 /** Puts what a change would remove into words, for the command and the console (SPEC T36, T39, T52). */
-import type { Removal, Removals } from '../client/connect.ts';
+import type { Removal, Removals, Repeat } from '../client/connect.ts';
 import { guideFieldNames } from '../core/queues/guide-names.ts';
 import { asFields } from '../wire/fields.ts';
 import { count, plural } from './units.ts';
@@ -21,6 +21,15 @@ const UNIT_WORDS: Readonly<Record<string, string>> = {
 export function isFailedPreview(error: unknown): boolean {
   const { code, status } = asFields(error);
   return code === 'not_found' || code === 'bad_answer' || status === 429 || Number(status) >= 500;
+}
+
+export function mayRemove({ resources, complete }: Removals): boolean {
+  return resources.length > 0 || !complete;
+}
+
+export function repeatNote(repeat: Repeat): string {
+  const { group, delivered_by: other, messages } = repeat;
+  return `group ${JSON.stringify(group)} of ${subjectOf(repeat)} would repeat up to ${plural(messages, 'message')} that group ${JSON.stringify(other)} has delivered to the same target, unless it is created with start: ${JSON.stringify(`group:${other}`)}`;
 }
 
 export function removalNotes(

@@ -47,6 +47,7 @@ export const ERROR_CODES = {
   method_not_allowed: kind(405, 'The method is not allowed on this path'),
   not_acceptable: kind(406, 'None of the accepted formats is available'),
   settings_mismatch: kind(409, 'The resource exists with different settings'),
+  would_remove: kind(409, 'The change would remove or repeat messages'),
   claim_lost: kind(409, 'The claim is no longer held'),
   push_enabled: kind(409, 'The messages are delivered by push'),
   publisher_fenced: kind(409, 'Another epoch of this publisher has taken over'),

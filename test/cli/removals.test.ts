@@ -377,3 +377,36 @@ describe('ambiguous units', () => {
     ]);
   });
 });
+
+test('T61: a refusal that the preview did not announce is asked about too', async ({
+  url,
+  depth,
+}) => {
+  const removals = { resources: [], later: [], complete: true };
+  const env = { VARVE_URL: await withPreviews(url, async () => Response.json({ removals })) };
+  expect(await runCli(SHORTEN, { env })).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/"q" would lose about 2 .*add --yes/s),
+  });
+  expect(await runCli(SHORTEN, { env, ...TERMINAL, input: ['n\n'] })).toMatchObject({ code: 1 });
+  expect(await depth()).toBe(3);
+  expect(await runCli(SHORTEN, { env, ...TERMINAL, input: ['y\n'] })).toMatchObject({ code: 0 });
+  expect(await depth()).toBe(1);
+});
+
+test('T61 GS4: apply and push set ask before a new group repeats deliveries', async ({
+  url,
+  varve,
+}) => {
+  const stream = connect({ url }).stream('s');
+  await stream.group('old').create();
+  await (await stream.group('old').receive({ member: 'm', max: 3 })).ack();
+  await stream.group('old').push.set({ function: 'f' });
+  const renamed = file({ groups: [{ stream: 's', name: 'new', push: { function: 'f' } }] });
+  const refused = { code: 2, err: expect.stringMatching(/up to 3 .*"group:old".*add --yes/s) };
+
+  expect(await varve('apply -f -', renamed)).toMatchObject(refused);
+  await stream.group('new').create();
+  expect(await varve('push set s new --to f')).toMatchObject(refused);
+  expect(await varve('push set s new --to f --yes')).toMatchObject({ code: 0 });
+});

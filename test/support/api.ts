@@ -51,7 +51,7 @@ export interface Answer {
 }
 
 export interface Api {
-  /** `call('PUT /v1/streams/s')` */
+  /** `call('PUT /v1/streams/s')`. It accepts a loss, because a test that lowers a limit means to; `open` does not. */
   call(line: string, options?: CallOptions): Promise<Answer>;
   /** Returns the unread response, for streaming bodies. */
   open(line: string, options?: CallOptions): Promise<Response>;
@@ -188,11 +188,21 @@ export function createApi(options: ApiOptions = {}): LocalApi {
       if (report.failed) throw errors.at(-1)?.['error'];
       return report;
     },
-    call: async (line, call) => await readAnswer(await open(line, call)),
+    call: acceptingLoss(open),
     async close() {
       closing.abort();
       await store.close();
     },
+  };
+}
+
+/** Repeats a refused change with consent, as the client does for `acceptLoss`. */
+export function acceptingLoss(open: Api['open']): Api['call'] {
+  return async (line, options) => {
+    const answer = await readAnswer(await open(line, options));
+    if (answer.status !== 409 || !answer.text.includes('"would_remove"')) return answer;
+    const accepted = `${line}${line.includes('?') ? '&' : '?'}accept_loss=true`;
+    return await readAnswer(await open(accepted, options));
   };
 }
 

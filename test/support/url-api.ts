@@ -6,7 +6,7 @@ import * as http from 'node:http';
 import * as https from 'node:https';
 import { Readable } from 'node:stream';
 import { expect } from 'vitest';
-import { type Api, type CallOptions, readAnswer, sentOf } from './api.ts';
+import { type Api, acceptingLoss, type CallOptions, sentOf } from './api.ts';
 import { type Signing, signedHeaders } from './lambda/signed-headers.ts';
 import { removeAll } from './remove-all.ts';
 
@@ -47,7 +47,7 @@ export function createUrlApi({ url, signing }: UrlApiOptions): Api {
     if (answer.ok && method !== 'GET' && method !== 'HEAD') hasWritten = true;
     return answer;
   };
-  const call: Api['call'] = async (line, options) => await readAnswer(await open(line, options));
+  const call = acceptingLoss(open);
   return {
     open,
     call,

@@ -1,4 +1,5 @@
 /** The last release and this build, each behind its own API, on in-memory tables and buckets. */
+
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -6,6 +7,7 @@ import { createMemoryObjects } from '../simulation/memory-objects.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
 import { type ApiOptions, createApi, type LocalApi } from '../support/api.ts';
 import { fileInProcess } from '../support/api-test.ts';
+import { clientOf } from '../support/client/client-api.ts';
 import {
   deadTo,
   elapse,
@@ -238,6 +240,21 @@ describe.skipIf(isUnavailable(LAST_RELEASE))('beside the last release', () => {
     await expectKept(newer);
     await ok(newer, 'POST /v1/queues/varve.dead.jobs/redrive', {});
     expect(textsIn(await ok(older, 'POST /v1/queues/jobs/receive', {}))).toEqual([BODY]);
+  });
+
+  test('U1 T60: acceptLoss works on its service, and its client is refused by this one', async () => {
+    const storage = newStorage();
+    const [older, newer] = [open(createOlderApi, storage), open(createApi, storage)];
+    await (await newQueue(newer, 'jobs')).publish('a', 'b', 'c');
+    const entry = pathToFileURL(join(folder.path, 'test/support/client/client-api.ts'));
+    const olderClient = (await import(entry.href)).clientOf(newer);
+
+    await expect(olderClient.queue('jobs').update({ maxLength: 1 })).rejects.toMatchObject({
+      code: 'would_remove',
+      message: expect.stringContaining('"jobs" would lose about 2'),
+    });
+    const updated = clientOf(older).queue('jobs').update({ maxLength: 1 }, { acceptLoss: true });
+    expect(await updated).toMatchObject({ depth: 1 });
   });
 
   test('U1 DL22: a source that it deletes and creates again has no kept messages', async () => {

@@ -241,7 +241,7 @@ async function develop(
     const limits = { batchSize: options.batchSize, concurrency: 1, timeout: TARGET_TIMEOUT_MS };
     const { backlog } = await target.set(
       { url, secrets, format: 'sqs', ...limits },
-      { ifAbsent: true },
+      { ifAbsent: true, acceptLoss: true },
     );
     await context.print(
       { backlog },

@@ -16,6 +16,7 @@ import {
   withSet,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { runAsking } from '../shared/guard-removals.ts';
 
 const EXAMPLES = [
   'set orders billing --to billing-handler --batch-size 100',
@@ -34,6 +35,7 @@ interface Flags {
   readonly header?: readonly string[];
   readonly newSecret?: boolean;
   readonly ifExists?: boolean;
+  readonly yes?: boolean;
   readonly set?: Record<string, string>;
 }
 
@@ -64,10 +66,15 @@ export function addPush(program: Command, context: Context): void {
         .requiredOption('--to <target>', 'a URL, or a Lambda function’s name or ARN'),
     )
       .description('create or replace a target')
-      .option('--paused', 'make no calls until it is resumed'),
-    async (target, { to = '', ...flags }, name) => {
+      .option('--paused', 'make no calls until it is resumed')
+      .option(
+        '-y, --yes',
+        'set it without asking, even if it gets the messages of another group again',
+      ),
+    async (target, { to = '', yes, ...flags }, name) => {
       const destination = /\/\/|\./.test(to) ? { url: to } : { function: to };
-      const info = await target.set({ ...destination, ...settingsFrom(flags) });
+      const settings = { ...destination, ...settingsFrom(flags) };
+      const info = await runAsking(context, yes, (consent) => target.set(settings, consent));
       await printWithSecret(
         context,
         info,

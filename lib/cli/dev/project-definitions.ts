@@ -48,7 +48,7 @@ async function applyFile(context: Context, bytes: Buffer, file: string) {
     // A save applies the file while handlers run, so nothing asks.
     await guardImport(context, json, { yes: true });
     try {
-      return await context.client.definitions.apply(json);
+      return await context.client.definitions.apply(json, { acceptLoss: true });
     } catch (error) {
       const place = await supplyMissing(context, JSON.parse(json), error).catch((cause: Error) => {
         throw new Error(`${file}: ${cause.message}`, { cause });

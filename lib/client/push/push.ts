@@ -1,5 +1,7 @@
 /** The push target of a group or queue: the function or URL that Varve calls with its messages (SPEC PU1). */
+
 import { asFields } from '../../wire/fields.ts';
+import { type ConsentOptions, withConsent } from '../resources/consent.ts';
 import { declarationOf } from '../resources/declaration.ts';
 import type { Duration } from '../resources/group-settings.ts';
 import {
@@ -10,7 +12,7 @@ import {
 } from '../resources/resource.ts';
 import { ClientError, invalid } from '../shared/client-error.ts';
 import type { JsonMembers } from '../shared/message.ts';
-import { apiFields } from '../shared/options.ts';
+import { apiFields, rejectNull } from '../shared/options.ts';
 
 /** `null` restores a setting's default. */
 export interface PushOptions {
@@ -109,7 +111,7 @@ export interface PushInfo {
   readonly backlog?: number;
 }
 
-interface SetOptions {
+interface SetOptions extends ConsentOptions {
   /** Rejects with `push_enabled` instead of replacing a target that has another destination. */
   readonly ifAbsent?: boolean;
 }
@@ -151,7 +153,11 @@ export class Push {
   async set(settings: PushSettings | PushInfo, options: SetOptions = {}): Promise<PushInfo> {
     const body = settings && declarationOf('push', settings);
     const hidden = CREDENTIALS.find((name) => asFields(settings)[`has_${name}`] && !(name in body));
-    if (hidden === undefined) return await this.#resource.call('PUT', { body, query: options });
+    const { acceptLoss, ...query } = rejectNull(options);
+    if (hidden === undefined)
+      return await withConsent(acceptLoss, (consent) =>
+        this.#resource.call('PUT', { body, query: { ...query, ...consent } }),
+      );
     // Replacing the target would clear the credentials that its description leaves out.
     try {
       return await this.#resource.call('PATCH', { body: replacingUpdate(body, settings) });

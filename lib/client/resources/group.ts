@@ -29,13 +29,7 @@ import {
 import { type KeptBound, KeptMessages } from './kept.ts';
 import { type Preview, previewChange } from './preview.ts';
 import { Receiver } from './receiver.ts';
-import {
-  type DeleteOptions,
-  type ListOptions,
-  Resource,
-  type UpdateOptions,
-  updateQuery,
-} from './resource.ts';
+import { type ChangeOptions, type DeleteOptions, type ListOptions, Resource } from './resource.ts';
 import { type Retried, type RetryNowOptions, retryWaiting } from './retry-waiting.ts';
 import {
   checkedSelection,
@@ -156,13 +150,10 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
   /** Changes only the given settings. */
   async update(
     settings: WithFailureSetting<GroupUpdate>,
-    options?: UpdateOptions,
+    options?: ChangeOptions,
   ): Promise<GroupEntry> {
     warnOfCallback(settings, this.#context.warn);
-    const entry = await this.#resource.call<GroupEntry>('PATCH', {
-      query: updateQuery(options),
-      body: settings,
-    });
+    const entry = await this.#resource.change<GroupEntry>('PATCH', settings, options);
     this.terms = undefined;
     return entry;
   }

@@ -1,11 +1,18 @@
 /** Policies, and the export and import of definitions. */
 
-import { type Warning, warningsOf } from '../shared/options.ts';
+import { rejectNull, type Warning, warningsOf } from '../shared/options.ts';
 import { jsonText } from '../transport/json-request.ts';
 import { notWritten } from '../transport/redirects.ts';
+import { type ConsentOptions, withConsent } from './consent.ts';
 import { declarationOf } from './declaration.ts';
-import { checkedPreview, type Preview, previewChange, type Removals } from './preview.ts';
-import { type DeleteOptions, type Resource, type UpdateOptions, updateQuery } from './resource.ts';
+import {
+  checkedPreview,
+  type Preview,
+  previewChange,
+  type Removals,
+  type Repeat,
+} from './preview.ts';
+import type { ChangeOptions, DeleteOptions, Resource } from './resource.ts';
 
 type Settings = { readonly [name: string]: unknown };
 
@@ -49,9 +56,9 @@ export class Policy {
   }
 
   /** Creates or replaces the policy. */
-  set(declaration: PolicyDeclaration, options?: UpdateOptions): Promise<PolicyDescription> {
+  set(declaration: PolicyDeclaration, options?: ChangeOptions): Promise<PolicyDescription> {
     const body = declaration && declarationOf('policy', declaration);
-    return this.#resource.call('PUT', { query: updateQuery(options), body });
+    return this.#resource.change('PUT', body, options);
   }
 
   /** Estimates the messages that `set` would remove, and changes nothing. */
@@ -69,8 +76,9 @@ export class Policy {
     return this.#resource.call('GET');
   }
 
-  delete(options?: DeleteOptions): Promise<void> {
-    return this.#resource.delete(options);
+  async delete(options: DeleteOptions & ConsentOptions = {}): Promise<void> {
+    const { acceptLoss, ...query } = rejectNull(options);
+    await withConsent(acceptLoss, (consent) => this.#resource.delete({ ...query, ...consent }));
   }
 }
 
@@ -90,10 +98,12 @@ export interface ImportResult {
   readonly unsupported: readonly { readonly path: string; readonly reason: string }[];
   /** Set by a dry run. */
   readonly removals?: Removals;
+  /** Set by a dry run that finds any. */
+  readonly repeats?: readonly Repeat[];
   readonly warnings?: readonly Warning[];
 }
 
-export interface ImportOptions {
+export interface ImportOptions extends ConsentOptions {
   readonly dryRun?: boolean;
   readonly vhost?: string;
   /** Whose rules the exchanges that a broker's export creates follow. By default the server's. */
@@ -125,7 +135,7 @@ export class Definitions {
   /** Takes JSON text or an object, exported by Varve, RabbitMQ or LavinMQ. Resolves when all of it is applied. */
   async apply(
     document: string | object,
-    { onProgress, ...options }: ImportOptions = {},
+    { onProgress, acceptLoss, ...options }: ImportOptions = {},
   ): Promise<ImportResult> {
     const body = jsonText(document);
     const send = async (own: object): Promise<ImportPart> => {
@@ -134,7 +144,9 @@ export class Definitions {
       if (!Array.isArray(part.changes)) throw notWritten('the result of an import');
       return part;
     };
-    let { progress, ...result } = await send({ partial: true });
+    let { progress, ...result } = await withConsent(acceptLoss, (consent) =>
+      send({ partial: true, ...consent }),
+    );
     while (progress?.resume) {
       onProgress?.({ done: progress.done, total: progress.total });
       const part = await send({ partial: true, resume: progress.resume });

@@ -29,6 +29,17 @@ export interface Removals {
   readonly complete: boolean;
 }
 
+/** What a new group would send to its target again. */
+export interface Repeat {
+  readonly kind: 'stream' | 'super_stream';
+  readonly name: string;
+  readonly group: string;
+  /** The group that has the same target and filter. */
+  readonly delivered_by: string;
+  /** An upper bound. */
+  readonly messages: number;
+}
+
 export interface Preview {
   readonly removals: Removals;
   readonly warnings?: readonly Warning[];

@@ -20,7 +20,7 @@ import type { Duration, GroupSettings, KeptCount, KeyLoad } from './group-settin
 import { KeptMessages } from './kept.ts';
 import { type Preview, previewChange } from './preview.ts';
 import { Receiver } from './receiver.ts';
-import { type DeleteOptions, type Resource, type UpdateOptions, updateQuery } from './resource.ts';
+import type { ChangeOptions, DeleteOptions, Resource } from './resource.ts';
 import { type Retried, type RetryNowOptions, retryWaiting } from './retry-waiting.ts';
 import { type Schedule, scheduleOf } from './schedule.ts';
 import { type Bounded, purgeQuery } from './selection.ts';
@@ -173,11 +173,8 @@ export class Queue<Payload = unknown, Input = Payload> extends Receiver<Payload>
   }
 
   /** Changes only the given settings. */
-  async update(settings: QueueSettings, options?: UpdateOptions): Promise<QueueInfo> {
-    const info = await this.#resource.call<QueueInfo>('PATCH', {
-      query: updateQuery(options),
-      body: settings,
-    });
+  async update(settings: QueueSettings, options?: ChangeOptions): Promise<QueueInfo> {
+    const info = await this.#resource.change<QueueInfo>('PATCH', settings, options);
     this.terms = undefined;
     return info;
   }

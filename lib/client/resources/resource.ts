@@ -9,6 +9,7 @@ import { apiFields, checkNumbers } from '../shared/options.ts';
 import { jsonRequest } from '../transport/json-request.ts';
 import { retried } from '../transport/retry.ts';
 import { type ClientRequest, pathSegment } from '../transport/transport.ts';
+import { type ConsentOptions, withConsent } from './consent.ts';
 import { parseText } from './group-request.ts';
 
 export interface ListOptions {
@@ -27,6 +28,8 @@ export interface UpdateOptions {
   /** The settings as they were described. Rejects with `settings_mismatch` instead of replacing a value that has changed since. */
   readonly basedOn?: object | undefined;
 }
+
+export interface ChangeOptions extends UpdateOptions, ConsentOptions {}
 
 export function updateQuery({ basedOn }: UpdateOptions = {}): object {
   if (!basedOn) return {};
@@ -93,6 +96,18 @@ export class Resource {
     });
   }
 
+  /** For a change of settings that can remove messages. */
+  change<Result>(
+    method: 'PUT' | 'PATCH',
+    body: object,
+    options: ChangeOptions | undefined,
+  ): Promise<Result> {
+    const query = updateQuery(options);
+    return withConsent(options?.acceptLoss, (consent) =>
+      this.call(method, { query: { ...query, ...consent }, body }),
+    );
+  }
+
   async text(): Promise<string> {
     return new TextDecoder().decode(await this.#retried(() => this.#send('GET', {})));
   }
@@ -103,7 +118,7 @@ export class Resource {
     await this.#retried(() =>
       this.#send('DELETE', { query }).catch((error: unknown) => {
         if (error instanceof ClientError && error.sideEffects === 'possible')
-          query = { ifExists: true };
+          query = { ...options, ifExists: true };
         throw error;
       }),
     );

@@ -22,14 +22,7 @@ import { declarationOf } from './declaration.ts';
 import type { Group } from './group.ts';
 import type { Duration, GroupEntry } from './group-settings.ts';
 import { type Preview, previewChange } from './preview.ts';
-import {
-  type DeleteOptions,
-  type Listing,
-  type ListOptions,
-  type Resource,
-  type UpdateOptions,
-  updateQuery,
-} from './resource.ts';
+import type { ChangeOptions, DeleteOptions, Listing, ListOptions, Resource } from './resource.ts';
 import { type Schedule, scheduleOf } from './schedule.ts';
 import { type Bounded, purgeQuery } from './selection.ts';
 import { type Trace, type TraceOptions, traceAll } from './trace.ts';
@@ -249,8 +242,8 @@ export class Stream<Payload = unknown, Input = Payload> extends Handlers<Payload
   }
 
   /** Changes only the given settings. */
-  update(settings: StreamSettings, options?: UpdateOptions): Promise<StreamInfo> {
-    return this.#resource.call('PATCH', { query: updateQuery(options), body: settings });
+  update(settings: StreamSettings, options?: ChangeOptions): Promise<StreamInfo> {
+    return this.#resource.change('PATCH', settings, options);
   }
 
   /** Estimates the messages that `update` would remove, and changes nothing. */

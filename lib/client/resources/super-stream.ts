@@ -21,12 +21,11 @@ import type { GroupPlace } from './group-request.ts';
 import type { GroupEntry } from './group-settings.ts';
 import { type Preview, previewChange } from './preview.ts';
 import {
+  type ChangeOptions,
   type DeleteOptions,
   type Listing,
   type ListOptions,
   Resource,
-  type UpdateOptions,
-  updateQuery,
 } from './resource.ts';
 import type { StreamInfo, StreamSettings } from './stream.ts';
 
@@ -138,9 +137,9 @@ export class SuperStream<Payload = unknown, Input = Payload> extends Handlers<Pa
       | 'segmentMaxAge'
       | 'allowDropPastCommitted'
     >,
-    options?: UpdateOptions,
+    options?: ChangeOptions,
   ): Promise<SuperStreamInfo> {
-    return this.#resource.call('PATCH', { query: updateQuery(options), body: settings });
+    return this.#resource.change('PATCH', settings, options);
   }
 
   /** Estimates the messages that `update` would remove, and changes nothing. */

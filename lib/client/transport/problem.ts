@@ -30,6 +30,7 @@ const HINT_WORDS: readonly (readonly [http: string, client: string])[] = [
   ['create it with PUT', 'create it with declare()'],
   ['?create=true', '{ create: true }'],
   ['add ?keep_first=true', 'pass { keepFirst: true }'],
+  ['accept_loss=true', '{ acceptLoss: true }'],
   ['set one with PUT', 'set one with push.set()'],
   ['with PATCH', 'with update()'],
   ['POST …/seek', 'seek()'],

@@ -2,12 +2,12 @@
 
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import type { DelayedSelection, Preview } from '../../client/connect.ts';
+import type { ConsentOptions, DelayedSelection, Preview } from '../../client/connect.ts';
 import { removalEffects } from '../../reports/deletion.ts';
-import { removalNotes } from '../../reports/removals.ts';
+import { mayRemove, removalNotes } from '../../reports/removals.ts';
 import { backlogNote, leftBehindNote } from '../../reports/units.ts';
 import { asFields } from '../../wire/fields.ts';
-import { Action } from '../shared/action.tsx';
+import { Action, type Checked, type Controls } from '../shared/action.tsx';
 import { Input, type Values } from '../shared/forms.tsx';
 import { Await } from '../shared/layout.tsx';
 import { navigate } from '../shared/location.ts';
@@ -51,19 +51,23 @@ interface EditorProps {
   /** Asks for a name too. */
   isNew?: boolean;
   /** The body's type is the schema's, which the compiler does not know. Returns the confirmation. */
-  save: (body: never, name: string) => Promise<string>;
+  save: (body: never, name: string, consent: ConsentOptions) => Promise<string>;
   /** Asks what `save` would remove. */
   preview?: (body: never, name: string) => Promise<Preview>;
 }
 
 type Read = (values: Values) => object;
 
-/** What the user must accept before a change is saved. If the preview fails, nothing is saved (SPEC T39). */
-async function cautionsOf(preview: Promise<Preview> | undefined): Promise<readonly string[]> {
-  if (preview === undefined) return [];
+/**
+ * What the user must accept before a change is saved. If the preview fails, nothing is saved (SPEC T39). It does not wait
+ * for a refusal, because 0.12.0 would make the change.
+ */
+async function cautionsOf(preview: Promise<Preview> | undefined): Promise<Checked> {
+  if (preview === undefined) return { cautions: [] };
   const { warnings = [], removals } = await preview;
   // A warning can start with a field's name, which a notice would capitalize.
-  return [...warnings.map(({ message }) => `Warning: ${message}`), ...removalNotes(removals)];
+  const warned = warnings.map(({ message }) => `Warning: ${message}`);
+  return { cautions: [...warned, ...removalNotes(removals)], isLoss: mayRemove(removals) };
 }
 
 export function Editor(props: EditorProps): VNode {
@@ -72,8 +76,9 @@ export function Editor(props: EditorProps): VNode {
     if (!read.current) throw new Error('The form has not loaded yet.');
     return read.current(values);
   };
-  const run = (values: Values) => props.save(bodyFrom(values) as never, values['name'] ?? '');
-  const check = async (values: Values): Promise<readonly string[]> =>
+  const run = (values: Values, { acceptLoss }: Controls) =>
+    props.save(bodyFrom(values) as never, values['name'] ?? '', { acceptLoss });
+  const check = async (values: Values): Promise<Checked> =>
     await cautionsOf(props.preview?.(bodyFrom(values) as never, values['name'] ?? ''));
   return (
     <Action
@@ -156,7 +161,10 @@ export function Delete({
 }: {
   label?: string;
   name: string;
-  resource: { delete: () => Promise<void>; previewDelete?: () => Promise<Preview> };
+  resource: {
+    delete(options: ConsentOptions & { readonly ifExists?: boolean }): Promise<void>;
+    previewDelete?: () => Promise<Preview>;
+  };
   /** Set if the resource has messages. */
   of?: DelayedSelection;
   isAllowed: boolean;
@@ -164,13 +172,12 @@ export function Delete({
   next?: string;
   children: Children;
 }): VNode {
-  const run = async () => {
-    await resource.delete();
+  const run = async (_: Values, { acceptLoss }: Controls) => {
+    await resource.delete(acceptLoss ? { acceptLoss } : {});
     if (next) navigate(next);
     return `Deleted ${name}.`;
   };
-  const check = async (): Promise<readonly string[]> =>
-    await cautionsOf(resource.previewDelete?.());
+  const check = async (): Promise<Checked> => await cautionsOf(resource.previewDelete?.());
   const preview =
     of &&
     (async () => ({

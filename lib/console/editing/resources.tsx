@@ -57,9 +57,9 @@ export function Edit({
       omit={['type', 'max_priority', 'delivery_limit']}
       current={shownSettings(settings)}
       preview={(body) => resource.previewUpdate(body)}
-      save={(body) =>
+      save={(body, _, consent) =>
         resource
-          .update(body, { basedOn: settings })
+          .update(body, { basedOn: settings, ...consent })
           .then((saved) => confirmation('Saved the settings', saved))
       }
     />
@@ -111,8 +111,11 @@ export function EditGroup({
       main={GROUP_MAIN}
       current={shownSettings(settings)}
       preview={(body) => group.previewUpdate(body)}
-      save={async (body) =>
-        confirmation('Saved the settings', await group.update(body, { basedOn: settings }))
+      save={async (body, _, consent) =>
+        confirmation(
+          'Saved the settings',
+          await group.update(body, { basedOn: settings, ...consent }),
+        )
       }
     />
   );

@@ -69,7 +69,7 @@ export function PushCard({
           `This has ${plural(workers, 'connected worker')}. With a target, workers get no more messages.`
         }
         operation={`put ${PATH}`}
-        save={(body) => push.set(body).then(saved)}
+        save={(body, _, consent) => push.set(body, consent).then(saved)}
       />
     )
   );

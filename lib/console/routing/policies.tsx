@@ -1,7 +1,7 @@
 /** Policies and operator policies. Each resource's own view shows their effect. */
 
 import type { VNode } from 'preact';
-import type { PolicyEntry } from '../../client/connect.ts';
+import type { ConsentOptions, PolicyEntry } from '../../client/connect.ts';
 import { optional } from '../../reports/loading.ts';
 import { confirmation, Delete, Editor } from '../editing/editor.tsx';
 import { valueText } from '../shared/format.ts';
@@ -92,7 +92,11 @@ function PolicyEditor({
   isOperator: boolean;
   current?: PolicyEntry;
 }): VNode {
-  const save = async ({ definition = {}, ...body }: PolicyEntry, name: string) => {
+  const save = async (
+    { definition = {}, ...body }: PolicyEntry,
+    name: string,
+    consent: ConsentOptions,
+  ) => {
     const policy = policyOf(isOperator, current?.name ?? name);
     if (!current && (await optional(policy.describe())))
       throw Object.assign(new Error('This policy exists. Edit it, or choose another name.'), {
@@ -100,7 +104,7 @@ function PolicyEditor({
       });
     return confirmation(
       'Saved the policy',
-      await policy.set({ ...body, definition }, { basedOn: current ?? {} }),
+      await policy.set({ ...body, definition }, { basedOn: current ?? {}, ...consent }),
     );
   };
   const preview = async ({ definition = {}, ...body }: PolicyEntry, name: string) =>

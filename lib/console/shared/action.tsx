@@ -1,8 +1,10 @@
 /** The dialog that every change goes through. Confirming does what it showed, and no more (SPEC CF5). */
+
 import { type ComponentChildren as Children, Fragment, type VNode } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { withoutHttpAdvice } from '../../reports/loading.ts';
 import { count } from '../../reports/units.ts';
+import { asFields } from '../../wire/fields.ts';
 import { Form, type Values, valuesOf } from './forms.tsx';
 import { Problem } from './layout.tsx';
 import type { Loaded } from './polling.ts';
@@ -12,8 +14,16 @@ import { events, refresh, TARGET } from './session.ts';
 export interface Controls {
   /** Aborts when the dialog closes. */
   readonly signal: AbortSignal;
+  /** The user has accepted that the change removes or repeats messages. */
+  readonly acceptLoss: boolean;
   /** `outcome` is the confirmation if the run stops here. */
   onProgress(messages: number, outcome?: string): void;
+}
+
+export interface Checked {
+  readonly cautions: readonly string[];
+  /** One of them says that messages may be removed or repeated. */
+  readonly isLoss?: boolean;
 }
 
 /** Returns the confirmation to show. */
@@ -40,7 +50,7 @@ type ActionProps = Work & {
   /** Completes "12 … so far", for a run that takes many requests. */
   verb?: string;
   /** Returns what the user must accept before the action runs. */
-  check?: ((values: Values) => Promise<readonly string[]>) | undefined;
+  check?: ((values: Values) => Promise<Checked>) | undefined;
   children?: Children;
 };
 
@@ -123,7 +133,7 @@ function Dialog(props: ActionProps & { onClose: () => void }): VNode {
   const [key, setKey] = useState<string>();
   const [attempt, setAttempt] = useState(0);
   const [progress, setProgress] = useState<number>();
-  const [checked, setChecked] = useState<{ key: string; cautions: readonly string[] }>();
+  const [checked, setChecked] = useState<Checked & { key: string }>();
   const previewed = usePreview(preview, key, attempt);
   const run = props.run ?? previewed.data?.run;
   const cautions = checked && checked.key === key ? checked.cautions : [];
@@ -147,18 +157,22 @@ function Dialog(props: ActionProps & { onClose: () => void }): VNode {
     if (run === undefined || (preview && submitted !== key)) return;
     refusePaddedNames(values);
     const isAccepted = isTicked && checked?.key === submitted;
-    const found = isAccepted ? [] : ((await check?.(values)) ?? []);
+    const found = isAccepted ? undefined : await check?.(values);
     if (abort.signal.aborted) return;
-    if (found.length > 0) return setChecked({ key: submitted, cautions: found });
-    const runner = { run, verb, signal: abort.signal, setProgress };
+    if (found?.cautions.length) return setChecked({ key: submitted, ...found });
+    const acceptLoss = Boolean(isAccepted && checked.isLoss);
+    const runner = { run, verb, signal: abort.signal, acceptLoss, setProgress };
     const detail = await withWarnings(() => untilStopped(runner, values), cautions).catch(
       (error) => {
         // A failed run may have taken some of the counted messages.
         setAttempt(attempt + 1);
         if (abort.signal.aborted) return `Failed: ${withoutHttpAdvice(error)}`;
-        throw error;
+        if (asFields(error)['code'] !== 'would_remove') throw error;
+        const all = [...cautions, withoutHttpAdvice(error)];
+        setChecked({ key: submitted, cautions: all, isLoss: true });
       },
     );
+    if (detail === undefined) return;
     close();
     events.dispatchEvent(new CustomEvent('done', { detail }));
     refresh();
@@ -173,7 +187,7 @@ function Dialog(props: ActionProps & { onClose: () => void }): VNode {
         {children}
         {preview && <PreviewResult {...previewed} again={() => setAttempt(attempt + 1)} />}
         {verb && <Progress verb={verb} messages={progress} />}
-        {cautions.length > 0 && <Cautions cautions={cautions} />}
+        {cautions.length > 0 && <Cautions key={cautions.join()} cautions={cautions} />}
         <div class="row end buttons">
           <button type="button" onClick={close}>
             Back
@@ -199,11 +213,12 @@ interface Runner {
   readonly run: Run;
   readonly verb: string | undefined;
   readonly signal: AbortSignal;
+  readonly acceptLoss: boolean;
   setProgress(messages: number | undefined): void;
 }
 
 async function untilStopped(
-  { run, verb, signal, setProgress }: Runner,
+  { run, verb, signal, acceptLoss, setProgress }: Runner,
   values: Values,
 ): Promise<string> {
   let latest = '';
@@ -212,7 +227,7 @@ async function untilStopped(
     setProgress(messages);
   };
   try {
-    return await run(values, { signal, onProgress });
+    return await run(values, { signal, acceptLoss, onProgress });
   } catch (error) {
     if (error !== signal.reason) throw error;
     return `Stopped. ${latest}`;

@@ -6,10 +6,13 @@
 
 import { env, stdout } from 'node:process';
 import timers from 'node:timers/promises';
-import { type Client, ClientError, connect } from '../../client/connect.ts';
+import { type Client, ClientError, connect, type ImportResult } from '../../client/connect.ts';
 import { signedFetch } from '../../client/lambda.ts';
+import { type ConsentOptions, isRefusedLoss } from '../../client/resources/consent.ts';
+import type { ImportOptions } from '../../client/resources/policies.ts';
 import { LAYOUT_KEY, requireUsableLayout } from '../../stores/aws/shared/table-layout.ts';
 import { asFields } from '../../wire/fields.ts';
+import { unacceptedLoss } from './accepted-loss.ts';
 import { changesOf, destinationOf, isBrokerExport } from './changed-definitions.ts';
 import {
   type Changes,
@@ -31,6 +34,8 @@ interface Properties {
   readonly Document: string;
   /** The JSON text of `Derived`. */
   readonly Derived?: string;
+  /** The JSON text of `AcceptLoss`. */
+  readonly AcceptLoss?: string;
   /** Set if the stage outlives the stack. */
   readonly Attached?: string;
   readonly Table?: { readonly Name: string; readonly Protected: string };
@@ -80,6 +85,12 @@ interface Update {
   readonly to: string;
   readonly Derived: string | undefined;
   readonly isRollback: boolean;
+}
+
+interface CheckedChanges {
+  readonly changed: Changes;
+  /** The result of their dry run. */
+  readonly planned: Pick<ImportResult, 'changes' | 'removals' | 'repeats'>;
 }
 
 type Step = () => Promise<unknown>;
@@ -161,9 +172,31 @@ async function stepsOf(event: ResourceEvent, stack: StackState): Promise<Step[]>
 
 function deploySteps(varve: Client, next: Properties, from = EMPTY): Step[] {
   return [
-    async () => apply(varve, await checkedChanges(varve, next, from)),
+    async () => applyAccepted(varve, await checkedChanges(varve, next, from), next),
     () => deleteUndeclared(varve, from, next.Document),
   ];
+}
+
+/** Not part of `checkedChanges`, because a loss that a rollback finds does not show that nothing was applied. */
+async function applyAccepted(
+  varve: Client,
+  { changed, planned }: CheckedChanges,
+  { Document, AcceptLoss = EMPTY }: Properties,
+): Promise<void> {
+  const stack = { declared: inStoredSpelling(parse(Document)), accepted: JSON.parse(AcceptLoss) };
+  const requireAccepted = (loss: object): void => {
+    const reason = unacceptedLoss({ ...planned, ...loss }, stack);
+    if (reason !== undefined) throw new Error(reason);
+  };
+  // An attached stage of 0.12.0 would make the change.
+  requireAccepted({});
+  try {
+    await apply(varve, changed);
+  } catch (error) {
+    if (!isRefusedLoss(error)) throw error;
+    requireAccepted(error.details);
+    await apply(varve, changed, { acceptLoss: true });
+  }
 }
 
 async function undoSteps(varve: Client, failed: Properties, to: string): Promise<Step[]> {
@@ -218,7 +251,9 @@ async function rollbackChanges(varve: Client, update: Update): Promise<Changes> 
   const changes = await changesIn(varve, update);
   if (isEmpty(changes)) return changes;
   if (isBrokerExport(parse(update.to)))
-    return mayTighten(await importChanges(varve, changes, true), reportKept) ? {} : changes;
+    return mayTighten(await importChanges(varve, changes, { dryRun: true }), reportKept)
+      ? {}
+      : changes;
   const stage = parse(await varve.definitions.export());
   return withoutTightening(changes, stage, reportKept);
 }
@@ -256,13 +291,17 @@ function parse(document: string): Sections {
 }
 
 /** Names the entry of an error by its position in the declared document. */
-async function importChanges(varve: Client, changes: Changes, dryRun: boolean) {
+async function importChanges(
+  varve: Client,
+  changes: Changes,
+  options: ImportOptions,
+): Promise<ImportResult> {
   const declaredPath = (path: string, section: string, at: string) => {
     const positions = changes[section]?.flatMap((entries, position) => entries.map(() => position));
     return positions ? `${section}[${positions[Number(at)]}]` : path;
   };
   try {
-    return await varve.definitions.apply(entriesOf(changes), { dryRun });
+    return await varve.definitions.apply(entriesOf(changes), options);
   } catch (error) {
     if (error instanceof ClientError)
       error.message = error.message.replace(/(\w+)\[(\d+)\]/g, declaredPath);
@@ -275,14 +314,19 @@ function isEmpty(changes: Changes): boolean {
 }
 
 /** Also refuses to replace a target from elsewhere, because a rollback could not restore its secrets. */
-async function checkedChanges(varve: Client, next: Properties, from: string): Promise<Changes> {
+async function checkedChanges(
+  varve: Client,
+  next: Properties,
+  from: string,
+): Promise<CheckedChanges> {
   const { Document: to, Derived } = next;
   const changed = await changesIn(varve, { from, to, Derived, isRollback: false });
-  if (isEmpty(changed)) return changed;
-  const { unsupported, changes } = await importChanges(varve, changed, true).catch((cause) => {
+  if (isEmpty(changed)) return { changed, planned: { changes: [] } };
+  const planned = await importChanges(varve, changed, { dryRun: true }).catch((cause) => {
     const isInvalid = cause instanceof ClientError && !cause.retryable && cause.status !== 403;
     throw isInvalid ? new Refusal(cause.message, { cause }) : cause;
   });
+  const { unsupported, changes } = planned;
   if (unsupported[0]) throw new Refusal(`${unsupported[0].path}: ${unsupported[0].reason}`);
   const added = schedulesOnlyIn(to, from);
   for (const { section, name, before } of changes)
@@ -295,12 +339,12 @@ async function checkedChanges(varve: Client, next: Properties, from: string): Pr
       throw new Refusal(
         `${nameOf(entry)} has a push target that this stack did not set; delete that target first`,
       );
-  return changed;
+  return { changed, planned };
 }
 
-async function apply(varve: Client, changed: Changes): Promise<void> {
+async function apply(varve: Client, changed: Changes, consent: ConsentOptions = {}): Promise<void> {
   if (isEmpty(changed)) return;
-  const { changes } = await importChanges(varve, changed, false);
+  const { changes } = await importChanges(varve, changed, { dryRun: false, ...consent });
   for (const { section, name, before, backlog, dead_left_behind } of changes) {
     // A rollback does not know the settings that a new entry replaced. Targets and messages may hold secrets.
     const isLogged = before && section !== 'push' && section !== 'schedules';

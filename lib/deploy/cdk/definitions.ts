@@ -23,6 +23,9 @@ export type Sections = { readonly [section: string]: readonly Fields[] };
 /** The entries to import, at the position of their declaration. An entry that stays has none. */
 export type Changes = { readonly [section: string]: readonly (readonly Fields[])[] };
 
+/** The values that may remove or repeat messages, by the name of their resource or policy, or by `STREAM/GROUP`. */
+export type AcceptLoss = { readonly [name: string]: Fields };
+
 /** A parsed value as it is written: a duration can be text, and a name has no brand. */
 type Written<Value> = Value extends number
   ? number | string

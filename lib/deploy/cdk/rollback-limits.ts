@@ -182,12 +182,12 @@ function valuesOf(applied: ReturnType<PolicyMatcher> = {}): Fields {
   return Object.fromEntries(Object.entries(applied).map(([name, { value }]) => [name, value]));
 }
 
-function definitionOf({ definition = {} }: Fields): Fields {
+export function definitionOf({ definition = {} }: Fields): Fields {
   const entries = Object.entries(asFields(definition));
   return Object.fromEntries(entries.map(([key, value]) => [settingName(key), value]));
 }
 
-function tightenedIn(section: string, live: Fields, restored: Fields): string[] {
+export function tightenedIn(section: string, live: Fields, restored: Fields): string[] {
   return tightenedFields(SETTINGS_BY_SECTION[section] ?? {}, { from: live, to: restored });
 }
 

@@ -32,15 +32,16 @@ import {
   parseSetting,
   SETTING_NAMES,
 } from '../stage-settings.ts';
+import { type AcceptLossProps, addAcceptedLoss } from './accept-loss-property.ts';
 import { findAdaptedAlone, removeAssist, WatchedInclude } from './assist.ts';
 import type { Fields } from './definitions.ts';
 import { suppressWildcards } from './nag-suppressions.ts';
 import { allow, built, functionArn, note, type StageProps, VarveStage } from './stage.ts';
 
-export type { Definitions, Fields, PushSettings } from './definitions.ts';
+export type { AcceptLoss, Definitions, Fields, PushSettings } from './definitions.ts';
 export type { ConnectOptions, PushSource, StageProps, VarveStage } from './stage.ts';
 
-export interface VarveProps extends StageProps {
+export interface VarveProps extends StageProps, AcceptLossProps {
   /** Parameters of the template, such as `{ MemoryMb: 2048 }`. */
   readonly parameters?: { readonly [name: string]: string | number | boolean };
   /** A folder that `varve template` wrote, for the settings that are not parameters. */
@@ -81,6 +82,13 @@ export class Varve extends VarveStage {
   readonly resources: CfnInclude;
   readonly #template: Template;
 
+  /** Uses a stage that another application deploys in the same account and region. */
+  static override attach(scope: Construct, props: StageProps & AcceptLossProps): VarveStage {
+    const attached = VarveStage.attach(scope, props);
+    addAcceptedLoss(attached, props);
+    return attached;
+  }
+
   constructor(scope: Construct, id: string, props: VarveProps) {
     super(scope, id, props);
     const { template: folder = built('template'), emulator } = props;
@@ -97,6 +105,7 @@ export class Varve extends VarveStage {
     if (props.definitions && url?.Properties['AuthType'] !== 'AWS_IAM')
       throw new Error('definitions need url_authorizer aws_iam; with tokens, use varve apply');
     this.#applyDefinitions(parameters);
+    addAcceptedLoss(this, props);
     this.#chooseAssist(resources, props);
     if (emulator) this.#labelRuntimes();
     else this.noteFirstDeployment();

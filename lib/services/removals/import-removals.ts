@@ -20,28 +20,30 @@ import type { PlannedGroup } from './measure-stream.ts';
 import { reachOf } from './plan-changes.ts';
 
 interface PlannedImport {
-  readonly dryRun: boolean;
-  /** Absent in a resumed import. */
-  readonly existing: Inventory | undefined;
+  readonly existing: Inventory;
   readonly changes: readonly DefinitionChange[];
   /** They already have their new policies, which are slow to match. */
   readonly streams: readonly PlannedStream[];
 }
 
-/** Only for a dry run. The caller of an import administers, and so may know of every resource. */
+/** The caller of an import administers, and so may know of every resource. */
 export async function importRemovals(
   components: Components,
   definitions: Definitions,
-  { dryRun, existing, changes, streams }: PlannedImport,
-): Promise<Removals | undefined> {
-  if (!dryRun || existing === undefined) return undefined;
+  { existing, changes, streams }: PlannedImport,
+): Promise<Removals> {
   const { clock } = components;
   const policies = { before: existing.policies, after: plannedPolicies(definitions, existing) };
   const isReached = await reachOf(components, policies);
   const match = await matcherOf(clock, policies.after);
-  const rematchQueue = (entry: StreamEntry): StreamSettings =>
-    isReached(entry.name) ? matchedSettings(match, entry) : entry.settings;
   const matched = new Map(streams.map(({ name, settings }) => [name, settings.policy]));
+  // What an unfinished rollout has yet to apply is no effect of this import.
+  const rematch = (entry: StreamEntry): StreamSettings => {
+    if (!isReached(entry.name)) return entry.settings;
+    return entry.settings.queue
+      ? matchedSettings(match, entry)
+      : withApplied(entry.settings, matched.get(entry.name));
+  };
   const updates = new Map<string, Fields>(
     changes.flatMap(({ section, name, before, after }) =>
       before ? [[`${section} ${name}`, after] as const] : [],
@@ -49,9 +51,7 @@ export async function importRemovals(
   );
   const groupsOf = groupPlanner(definitions, existing);
   const planned = await pacedMap(clock, existing.streams, (entry) => {
-    const settings = entry.settings.queue
-      ? rematchQueue(entry)
-      : withApplied(entry.settings, matched.get(entry.name));
+    const settings = rematch(entry);
     const fields = updates.get(updateKey(entry));
     const last = fields ? withOwnSettings({ ...entry, settings }, fields, match) : settings;
     return { entry, stages: [last, settings], groups: groupsOf(entry) };

@@ -45,7 +45,9 @@ export async function loadPartitionEntries(
 }
 
 export function planStreamChange(entry: StreamEntry, change: SettingsChange): PlannedChange {
-  return { entry, stages: [applyChange(entry.settings, change)] };
+  const after = applyChange(entry.settings, change);
+  change.check?.(entry.settings, after);
+  return { entry, stages: [after] };
 }
 
 export async function planQueueChange(

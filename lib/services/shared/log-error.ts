@@ -8,7 +8,7 @@ import { withPossibleEffects } from '../../ports/store-error.ts';
 import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../wire/error-codes.ts';
 
 export interface ErrorDetails {
-  readonly [member: string]: number | string | boolean | null | readonly (string | object)[];
+  readonly [member: string]: number | string | boolean | null | object;
 }
 
 export class LogError extends Error {

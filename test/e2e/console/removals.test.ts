@@ -88,3 +88,26 @@ test('T39: the warnings of a preview are shown before saving', async ({ page, ur
   await textOf(dialog.getByRole('alert')).toContain('"limit" and "safety" both match the queue');
   await expect(varve.policy('limit').describe()).rejects.toMatchObject({ status: 404 });
 });
+
+test('T61: a loss that arises after the preview needs its own tick', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const queue = varve.queue('growing');
+  await queue.declare();
+  await page.goto(`${url}/#/queues/growing/settings`);
+  const dialog = page.getByRole('dialog');
+
+  await act(page, 'Edit settings', { 'Max length': '1' });
+  await textOf(dialog.getByRole('alert')).toContain('would lose no message at once');
+  await queue.publish([{ text: 'a' }, { text: 'b' }, { text: 'c' }]);
+  await accept(page, 'Edit settings');
+  await textOf(dialog.getByRole('alert')).toContain('"growing" would lose about 2');
+  expect(await dialog.getByLabel(ACCEPT).isChecked()).toBe(false);
+  expect(await queue.describe()).toMatchObject({ depth: 3 });
+
+  await accept(page, 'Edit settings');
+  await textOf(page.locator('.toast')).toContain('Saved the settings');
+  expect(await queue.describe()).toMatchObject({ depth: 1 });
+});

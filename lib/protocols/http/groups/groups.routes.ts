@@ -9,6 +9,7 @@ import { groupFields } from '../../../core/groups/parse-group.ts';
 import { type Placement, placementWarnings } from '../../../core/log/position-warnings.ts';
 import { partitionName } from '../../../core/super-streams/super-stream.ts';
 import { formatDuration } from '../../../core/values/duration.ts';
+import type { StreamEntry } from '../../../ports/catalog.ts';
 import type { GroupEntry } from '../../../ports/groups.ts';
 import type { ListQuery } from '../../../ports/log-store.ts';
 import type {
@@ -23,6 +24,7 @@ import type { GroupReference } from '../../../services/groups/load-group.ts';
 import { ignoreGone, readGroup } from '../../../services/groups/load-group.ts';
 import { redrivePartitions } from '../../../services/groups/redrive-group.ts';
 import { retryWaiting } from '../../../services/groups/retry-waiting.ts';
+import { planGroupChange } from '../../../services/removals/plan-changes.ts';
 import {
   checkGroupFilter,
   isUnmatchable,
@@ -31,7 +33,8 @@ import {
 import type { LogError } from '../../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
 import { SETTING_ERRORS } from '../openapi/operation.ts';
-import { basedOnQuery, basisCheck } from '../shared/based-on.ts';
+import { changeQuery, requireConsent } from '../removals/consent.ts';
+import { basisCheck } from '../shared/based-on.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import { jsonBody, parsedBody } from '../shared/control-body.ts';
 import { deleteQuery, listOptions, listQuery } from '../shared/lists.ts';
@@ -63,6 +66,8 @@ export interface GroupTarget<Reference>
   readonly describe: JsonAction<Reference>;
   readonly declare: Action<Reference, DeclareRequest, GroupDeclaration>;
   readonly change: Action<Reference, GroupChange, ChangedGroup>;
+  /** The stream, or each partition. */
+  readonly streams: Action<Reference, void, readonly StreamEntry[]>;
   readonly remove: Action<Reference, void, boolean>;
   notFound(reference: Reference): LogError;
   /** Absent if a group reads more than one stream. */
@@ -193,10 +198,10 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
       method: 'PATCH',
       path: target.path,
       permission: 'configure',
-      query: basedOnQuery,
+      query: changeQuery,
       body: groupChangeBody,
       response: json('The updated group.', target.entry.schema),
-      errors: [...target.errors, ...GROUP_SETTING_ERRORS, 'settings_mismatch'],
+      errors: [...target.errors, ...GROUP_SETTING_ERRORS, 'settings_mismatch', 'would_remove'],
       example: { body: '{"max_attempts":8}' },
       async handle({ principal, components, params, query, body, request }) {
         const check = basisCheck({ query, principal }, serializeGroupSettings);
@@ -205,6 +210,10 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
           check(before, after);
           return after;
         };
+        await requireConsent({ components, principal, query }, async () => {
+          const streams = await target.streams(components, target.reference(params));
+          return await planGroupChange(components, streams, { name: params.group, change });
+        });
         const entry = await target.change(components, target.reference(params), {
           principal,
           change,

@@ -13,6 +13,7 @@ import { searchFor } from '../../../services/groups/message-search.ts';
 import { receiveClaim } from '../../../services/groups/receive/receive-claim.ts';
 import { seekGroup } from '../../../services/groups/seek-group.ts';
 import { extendClaim, settleClaim } from '../../../services/groups/settle-claim.ts';
+import { loadStreamEntry } from '../../../services/removals/plan-changes.ts';
 import { checkGroupFilter } from '../../../services/shared/check-filter.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
 import { serializePushWithKeys } from '../push/push.schemas.ts';
@@ -75,6 +76,7 @@ export const streamGroupRoutes: readonly Route[] = [
     ...target,
     declare: declareGroup,
     change: changeGroup,
+    streams: async (components, { stream }) => [await loadStreamEntry(components, stream)],
     remove: deleteGroup,
     streamOf: ({ stream }) => stream,
     notFound: groupNotFound,

@@ -33,6 +33,7 @@ import {
   extendInPartition,
   settleInPartition,
 } from '../../../services/groups/partitioned/settle-in-partition.ts';
+import { loadPartitionEntries } from '../../../services/removals/plan-changes.ts';
 import { checkGroupFilter } from '../../../services/shared/check-filter.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
 import { serializePushWithKeys } from '../push/push.schemas.ts';
@@ -120,6 +121,10 @@ export const superGroupRoutes: readonly Route[] = [
     ...target,
     declare: declareSuperGroup,
     change: changeSuperGroup,
+    async streams(components, reference) {
+      await requireWholeGroup(components, reference);
+      return await loadPartitionEntries(components, reference.superStream);
+    },
     remove: deleteSuperGroup,
     notFound: superGroupNotFound,
     entry: returning(superGroupEntry, async (_, { superStream }, entry) =>

@@ -17,7 +17,10 @@ import { scheduleFields } from '../../../core/schedules/parse-schedule.ts';
 import { isExpired } from '../../../core/schedules/schedule.ts';
 import { FieldError } from '../../../core/values/field-table.ts';
 import { exportDefinitions } from '../../../services/policies/export-definitions.ts';
-import { importDefinitions } from '../../../services/policies/import-definitions.ts';
+import {
+  type ImportLoss,
+  importDefinitions,
+} from '../../../services/policies/import-definitions.ts';
 import type { DefinitionChange } from '../../../services/policies/import-step.ts';
 import {
   EXPORTED_ONE_OFFS_MAX,
@@ -30,9 +33,15 @@ import { messageJson, withBlindCopies } from '../delayed/delayed.routes.ts';
 import { leftBehindField } from '../groups/group.schemas.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
 import { backlogField } from '../push/push.schemas.ts';
-import { removals, serializeRemovals } from '../removals/removal.schemas.ts';
+import { consentParameter, refuseLoss } from '../removals/consent.ts';
+import {
+  removals,
+  repeats,
+  serializeRemovals,
+  serializeRepeats,
+} from '../removals/removal.schemas.ts';
 import { warnExpired, warnOfHeaders, warnOfTiming } from '../schedules/schedule.schemas.ts';
-import { lazy } from '../schemas/lazy.ts';
+import { type Json, lazy } from '../schemas/lazy.ts';
 import { accepted, readJsonBytes } from '../shared/control-body.ts';
 import { deleteQuery } from '../shared/lists.ts';
 import type { RouteRequest } from '../shared/request.ts';
@@ -63,6 +72,7 @@ const importQuery = lazy(() =>
     dry_run: deleteQuery().shape.if_exists.describe(
       'Validates and reports the changes without making them.',
     ),
+    ...consentParameter(),
     vhost: z
       .string()
       .optional()
@@ -106,6 +116,7 @@ const importResult = lazy(() =>
         .array(z.object({ path: z.string(), reason: z.string() }))
         .describe('The parts of a broker’s export that were left out or behave differently.'),
       removals: removals().optional().describe('Present in a dry run.'),
+      repeats: repeats().optional().describe('Present in a dry run that finds any.'),
       progress: z
         .object({
           complete: z.boolean(),
@@ -178,13 +189,14 @@ export const definitionRoutes: readonly Route[] = [
       'message_too_large',
       'name_taken',
       'settings_mismatch',
+      'would_remove',
     ],
     example: { query: 'dry_run=true', body: JSON.stringify(EXAMPLE) },
     async handle({
       components,
       principal,
       request,
-      query: { dry_run = false, vhost, dialect, partial, resume },
+      query: { dry_run = false, accept_loss, vhost, dialect, partial, resume },
       body,
     }) {
       if (body === undefined)
@@ -207,10 +219,11 @@ export const definitionRoutes: readonly Route[] = [
           dialect: dialect ?? components.dialect,
           resumeAt: resume === undefined ? undefined : parseResume(resume, digest),
           endMs,
+          checkLoss: accept_loss ? undefined : refuseLoss,
         },
       );
-      const { removals: found, ...changed } = outcome;
-      const result = { ...changed, ...(found && { removals: serializeRemovals(found) }) };
+      const { loss, ...changed } = outcome;
+      const result = { ...changed, ...(loss && serializeLoss(loss)) };
       request.warnings.addAll(warnings);
       checkCredentials(result.changes, request.warnings);
       for (const { path, name } of stillPaused)
@@ -228,6 +241,13 @@ export const definitionRoutes: readonly Route[] = [
     },
   }),
 ];
+
+function serializeLoss(loss: ImportLoss): Pick<Json<typeof importResult>, 'removals' | 'repeats'> {
+  return {
+    removals: serializeRemovals(loss.removals),
+    ...(loss.repeats.length > 0 && { repeats: serializeRepeats(loss.repeats) }),
+  };
+}
 
 /** The defaults of stream consumers belong to the server that they connect to (SPEC AM18). */
 function checkDialect({ broker, streams }: Definitions, request: RouteRequest): void {

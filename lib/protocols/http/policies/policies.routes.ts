@@ -15,16 +15,25 @@ import { type Fields, tryParse } from '../../../core/values/field-table.ts';
 import {
   changePolicies,
   progressOf,
+  type RolloutProgress,
+  rolloutEndMs,
   withPolicies,
 } from '../../../services/policies/change-policies.ts';
 import { checkUncoveredDeletions } from '../../../services/policies/check-deletions.ts';
 import { checkPolicyStreams } from '../../../services/policies/check-streams.ts';
 import { policyFields } from '../../../services/policies/export-definitions.ts';
+import { planPolicyChange } from '../../../services/removals/plan-changes.ts';
 import { LogError } from '../../../services/shared/log-error.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
+import {
+  type ChangeRequest,
+  changeQuery,
+  consentParameter,
+  requireConsent,
+} from '../removals/consent.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { requestFields, requestSchema, responseFields } from '../schemas/settings.ts';
-import { basedOnQuery, basisCheck } from '../shared/based-on.ts';
+import { basisCheck } from '../shared/based-on.ts';
 import { checkPolicy } from '../shared/check-declared.ts';
 import { accepted, type BodyDefinition, parsedBody } from '../shared/control-body.ts';
 import { deleteQuery, listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
@@ -172,6 +181,17 @@ function listRoute({ kind, path, id, plural, permission }: Variant): Route {
   });
 }
 
+/** The time of the count is taken from that of the rollout. */
+async function changeWithConsent(
+  request: ChangeRequest,
+  change: (before: readonly Policy[]) => readonly Policy[],
+): Promise<{ readonly before: readonly Policy[]; readonly progress: RolloutProgress }> {
+  const { components } = request;
+  const endMs = rolloutEndMs(components);
+  await requireConsent(request, async () => (await planPolicyChange(components, change)).changes);
+  return await changePolicies(components, change, endMs);
+}
+
 function setRoute({ kind, path, id, noun, permission }: Variant): Route {
   return defineRoute({
     id: `set${id}Policy`,
@@ -181,11 +201,17 @@ function setRoute({ kind, path, id, noun, permission }: Variant): Route {
     tag: 'Policies',
     summary: `Create or replace ${noun}`,
     description:
-      'Applies it to all matching resources, which can drop messages. If that takes over 20 seconds, `rollout.complete` is false and maintenance continues.',
-    query: basedOnQuery,
+      'Applies it to all matching resources. If that takes over 20 seconds, `rollout.complete` is false and maintenance continues.',
+    query: changeQuery,
     body: policyBody(kind),
     response: upserted('policy', policyWithProgress),
-    errors: [...STORE_ERRORS, 'invalid_name', 'invalid_setting', 'settings_mismatch'],
+    errors: [
+      ...STORE_ERRORS,
+      'invalid_name',
+      'invalid_setting',
+      'settings_mismatch',
+      'would_remove',
+    ],
     example: { body: JSON.stringify(EXAMPLE) },
     async handle({ principal, components, params, query, body, request }) {
       const { policy } = accepted(
@@ -195,10 +221,13 @@ function setRoute({ kind, path, id, noun, permission }: Variant): Route {
       const check = basisCheck({ query, principal }, (one: Policy | undefined) =>
         one ? { ...policyFields(one), name: undefined } : {},
       );
-      const { before, progress: rollout } = await changePolicies(components, (existing) => {
-        check(existing.find(isPolicy(policy)), policy);
-        return withPolicies(existing, [policy]);
-      });
+      const { before, progress: rollout } = await changeWithConsent(
+        { components, principal, query },
+        (existing) => {
+          check(existing.find(isPolicy(policy)), policy);
+          return withPolicies(existing, [policy]);
+        },
+      );
       request.warnings.checkRollout(policy, rollout);
       const after = withPolicies(before, [policy]);
       request.warnings.addAll([await checkUncoveredDeletions(components, before, after)]);
@@ -244,13 +273,13 @@ function deleteRoute({ kind, path, id, noun, permission }: Variant): Route {
     tag: 'Policies',
     summary: `Delete ${noun}`,
     description: 'Its resources get the next matching policy, or return to their own settings.',
-    query: deleteQuery,
+    query: () => deleteQuery().extend(consentParameter()),
     response: kind === 'policy' ? noContentOrWarnings(gone, onlyWarnings) : noContent(gone),
-    errors: [...STORE_ERRORS, 'invalid_name', 'policy_not_found'],
+    errors: [...STORE_ERRORS, 'invalid_name', 'policy_not_found', 'would_remove'],
     example: { query: 'if_exists=true' },
-    async handle({ components, params: { policy: name }, query, request }) {
+    async handle({ principal, components, params: { policy: name }, query, request }) {
       const remains = (one: Policy): boolean => !isPolicy({ kind, name })(one);
-      const { before } = await changePolicies(components, (existing) => {
+      const { before } = await changeWithConsent({ components, principal, query }, (existing) => {
         const after = existing.filter(remains);
         if (after.length === existing.length && !query.if_exists) throw policyNotFound(name);
         return after;

@@ -11,8 +11,10 @@ import {
   type TargetOwner,
   targetNotFound,
 } from '../../../services/push/manage-target.ts';
+import type { Repeat } from '../../../services/removals/find-repeats.ts';
 import type { ErrorCode } from '../../../wire/error-codes.ts';
 import { SETTING_ERRORS, STORE_ERRORS, STREAM_ERRORS } from '../openapi/operation.ts';
+import { consentParameter, refuseLoss } from '../removals/consent.ts';
 import { basedOnQuery, basisCheck } from '../shared/based-on.ts';
 import { parsedBody, requireChanges } from '../shared/control-body.ts';
 import { deleteQuery } from '../shared/lists.ts';
@@ -83,12 +85,15 @@ function setRoute({ path, id, noun, errors, reference }: Owner): Route {
     summary: `Set a ${noun}’s push target`,
     description: `Varve then calls the function or URL with the messages, and receives return 409 \`push_enabled\`. Replaces any earlier target, but keeps its \`secrets\` and its pause unless they are given. ${PERMISSION}`,
     ...withBody({ url: 'https://shop.example/hook' }),
-    query: setQuery,
+    query: () => setQuery().extend(consentParameter()),
     response: upserted('target', pushTarget),
-    errors: [...errors, ...SETTING_ERRORS, 'push_enabled'],
+    errors: [...errors, ...SETTING_ERRORS, 'push_enabled', 'would_remove'],
     async handle({ components, params, principal, request, query, body: fields }) {
       await checkDeclared(request, reference(params));
-      const given = { principal, fields, ifAbsent: query.if_absent };
+      const checkRepeats = query.accept_loss
+        ? undefined
+        : (repeats: readonly Repeat[]) => refuseLoss({ repeats });
+      const given = { principal, fields, ifAbsent: query.if_absent, checkRepeats };
       const { backlog, ...set } = await setCountedTarget(components, reference(params), given);
       if (set.hasNewSecret && set.status.state === 'running')
         request.warnings.add('secret_in_use', 'secrets', SECRET_IN_USE);

@@ -30,6 +30,7 @@ import {
 import { publishToQueue } from '../../../services/queues/publish-to-queue.ts';
 import { recordedQueueDeletion } from '../../../services/queues/queue-catalog.ts';
 import { describeQueueRetention } from '../../../services/queues/queue-retention.ts';
+import { planQueueChange } from '../../../services/removals/plan-changes.ts';
 import { queueNotFound, refuse } from '../../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
 import { publishExchangeQuerySchema } from '../body/publish-options.ts';
@@ -51,9 +52,10 @@ import {
 } from '../publish/publish.schemas.ts';
 import { serializePushWithKeys } from '../push/push.schemas.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
+import { changeQuery, requireConsent } from '../removals/consent.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { retentionState, serializeRetentionState } from '../segments/segment.schemas.ts';
-import { basedOnQuery, basisCheck } from '../shared/based-on.ts';
+import { basisCheck } from '../shared/based-on.ts';
 import { checkQueue } from '../shared/check-declared.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import {
@@ -200,10 +202,10 @@ export const queueRoutes: readonly Route[] = [
     summary: 'Update queue settings',
     description:
       'Sets the given fields; null restores a default. New limits apply to waiting messages before the response is sent.',
-    query: basedOnQuery,
+    query: changeQuery,
     body: queueChangeBody,
     response: json('The updated queue.', queueDescription),
-    errors: [...errors, ...SETTING_ERRORS, 'settings_mismatch'],
+    errors: [...errors, ...SETTING_ERRORS, 'settings_mismatch', 'would_remove'],
     example: { body: '{"max_length":10000}' },
     async handle({ principal, components, params, query, body, request }) {
       const check = basisCheck({ query, principal }, serializeDeclared);
@@ -214,6 +216,9 @@ export const queueRoutes: readonly Route[] = [
       };
       const stored = (await components.catalog.load(params.queue))?.settings.queue;
       if (stored) await checkQueue(request, params.queue, change(stored.declared));
+      await requireConsent({ components, principal, query }, async () => [
+        await planQueueChange(components, params.queue, change),
+      ]);
       const changed = await changeQueue(components, params.queue, { principal, change });
       request.warnings.addAll(
         pauseWarnings(groupSettingsOf(changed.definition), {

@@ -1,7 +1,9 @@
 /** The JSON form of what a change would remove (SPEC T33). */
+
 import * as z from 'zod';
 import { formatDuration } from '../../../core/values/duration.ts';
 import type { Removals } from '../../../services/removals/estimate-removals.ts';
+import type { Repeat } from '../../../services/removals/find-repeats.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import { warningList } from '../shared/warnings.ts';
 
@@ -56,6 +58,24 @@ export const removals = lazy(() =>
     })
     .meta({ id: 'Removals', description: 'The messages that a change of settings would remove.' }),
 );
+
+export const repeats = lazy(() =>
+  z.array(
+    z
+      .object({
+        kind: z.enum(['stream', 'super_stream']),
+        name: z.string(),
+        group: z.string().describe('The new group.'),
+        delivered_by: z.string().describe('The group that has the same target and filter.'),
+        messages: z.int().describe('An upper bound of the messages that the target gets again.'),
+      })
+      .meta({ id: 'Repeat', description: 'What a new group would send to its target again.' }),
+  ),
+);
+
+export function serializeRepeats(found: readonly Repeat[]): Json<typeof repeats> {
+  return found.map(({ deliveredBy, ...repeat }) => ({ ...repeat, delivered_by: deliveredBy }));
+}
 
 export const preview = lazy(() =>
   z

@@ -4,11 +4,13 @@ import * as z from 'zod';
 import { FENCING_TOKEN_BYTES_MAX } from '../../../core/log/limits.ts';
 import { parseSettings } from '../../../core/log/parse-settings.ts';
 import { listReadable } from '../../../services/access/readable-lists.ts';
+import { loadStreamEntry, planStreamChange } from '../../../services/removals/plan-changes.ts';
 import { streamNotFound } from '../../../services/shared/log-error.ts';
 import type { SettingsChange } from '../../../services/streams/change-stream.ts';
 import {
   changeStream,
   deleteStream,
+  rejectPartition,
   setFencingToken,
   showFencingToken,
 } from '../../../services/streams/change-stream.ts';
@@ -22,10 +24,11 @@ import {
 } from '../../../services/streams/describe-stream.ts';
 import { checkStreamName } from '../../../services/super-streams/shared-name.ts';
 import { SETTING_ERRORS, STORE_ERRORS, STREAM_ERRORS } from '../openapi/operation.ts';
+import { changeQuery, requireConsent } from '../removals/consent.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { boundedText } from '../schemas/log-values.ts';
 import { serializeHolders, serializeRetention } from '../segments/segment.schemas.ts';
-import { basedOnQuery, basisCheck } from '../shared/based-on.ts';
+import { basisCheck } from '../shared/based-on.ts';
 import { checkStream } from '../shared/check-declared.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import { accepted, jsonBody, parsedBody, requireChanges } from '../shared/control-body.ts';
@@ -116,14 +119,19 @@ export const streamRoutes: readonly Route[] = [
     summary: 'Update stream settings',
     description:
       'Sets the given fields; null restores a default. Retention runs before the response is sent. Partitions of a super stream cannot be updated individually.',
-    query: basedOnQuery,
+    query: changeQuery,
     body: streamChangeBody,
     response: json('The updated stream.', streamDescription),
-    errors: [...STREAM_ERRORS, ...SETTING_ERRORS, 'forbidden', 'settings_mismatch'],
+    errors: [...STREAM_ERRORS, ...SETTING_ERRORS, 'forbidden', 'settings_mismatch', 'would_remove'],
     example: { body: '{"max_length_bytes":1073741824}' },
     async handle({ principal, components, request, params, query, body }) {
       await checkStream(request, params.stream, body.settings);
       const check = basisCheck({ query, principal }, declaredSettings);
+      await requireConsent({ components, principal, query }, async () => {
+        const entry = await loadStreamEntry(components, params.stream);
+        rejectPartition(entry, 'changed');
+        return [planStreamChange(entry, { ...body, check })];
+      });
       const description = await changeStream(components, params.stream, { ...body, check });
       const changed = { ...body, principal };
       request.warnings.addAll(await checkStreamSettings(components, description, changed));

@@ -11,6 +11,7 @@ import {
 import type { SuperStreamEntry } from '../../../ports/super-streams.ts';
 import { listReadable } from '../../../services/access/readable-lists.ts';
 import { showSuperStreamPublisher } from '../../../services/publish/show-publishers.ts';
+import { loadPartitionEntries, planStreamChange } from '../../../services/removals/plan-changes.ts';
 import { afterWrite, refuse, superStreamNotFound } from '../../../services/shared/log-error.ts';
 import { checkSuperStreamSettings } from '../../../services/streams/check-settings.ts';
 import { declaredSettings, describeSettings } from '../../../services/streams/describe-stream.ts';
@@ -45,8 +46,9 @@ import {
   warnSkipped,
 } from '../publish/publish.schemas.ts';
 import { superStreamReadRoutes } from '../read/read.routes.ts';
+import { changeQuery, requireConsent } from '../removals/consent.ts';
 import type { Json } from '../schemas/lazy.ts';
-import { basedOnQuery, basisCheck } from '../shared/based-on.ts';
+import { basisCheck } from '../shared/based-on.ts';
 import { checkSuperStream } from '../shared/check-declared.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import { accepted, parsedBody, requireChanges } from '../shared/control-body.ts';
@@ -148,14 +150,17 @@ export const superStreamRoutes: readonly Route[] = [
     summary: 'Update the retention of a super stream',
     description:
       'Sets the given fields on every partition; null restores a default. Retention runs before the response is sent. After a failure, some partitions may have changed; retry to finish.',
-    query: basedOnQuery,
+    query: changeQuery,
     body: superStreamChangeBody,
     response: json('The updated super stream.', superStreamDescription),
-    errors: [...SUPER_STREAM_ERRORS, ...SETTING_ERRORS, 'settings_mismatch'],
+    errors: [...SUPER_STREAM_ERRORS, ...SETTING_ERRORS, 'settings_mismatch', 'would_remove'],
     example: { body: '{"max_age":"30D"}' },
     async handle({ principal, components, request, params: { super_stream: name }, query, body }) {
       await checkSuperStream(request, name, body.settings);
       const check = basisCheck({ query, principal }, declaredSettings);
+      await requireConsent({ components, principal, query }, async () =>
+        (await loadPartitionEntries(components, name)).map((one) => planStreamChange(one, body)),
+      );
       const description = await changeSuperStream(components, name, { ...body, check });
       request.warnings.addAll(await checkSuperStreamSettings(components, name, body));
       return serializeDescription(description);
