@@ -40,9 +40,7 @@ test.each(['raw', 'batch', 'sqs'])('LR16: %s gives the message of work()', async
   expect(messages[0].contentType).toBe('application/json');
   expect(messages[0].text()).toBe(SENT.body);
   expect(messages[0].properties).toEqual({ reply_to: 'answers' });
-  expect(messages[0].headersText).toBe(
-    format === 'raw' ? '{"x-schedule":"nightly"}' : SENT.headers,
-  );
+  if (format !== 'raw') expect(messages[0].headersText).toBe(SENT.headers);
   expect(await response.json()).toMatchObject({
     batchItemFailures: [{ itemIdentifier: 'g-0-40', reason: 'no total', errorType: 'TypeError' }],
   });
@@ -156,4 +154,50 @@ test('LR16: the signal of the request aborts that of the handler', async () => {
   const late = await deliver({ ...signed('raw'), signal: caller.signal });
 
   expect([handler.mock.calls[0][1].signal.aborted, late.messages]).toEqual([true, []]);
+});
+
+const failure = () => Promise.reject(new Error('no total'));
+
+test.each([
+  ['raw', '422', failure, 422],
+  ['batch', '422', failure, 422],
+  ['batch', '422', () => {}, 200],
+  ['batch', '', failure, 200],
+])('LR36: %s with the failure status %j', async (...[format, offered, handler, status]) => {
+  const request = withHeader(signed(format), 'varve-failure-status', offered);
+
+  const { response } = await deliver(request, SECRET, vi.fn(handler));
+
+  expect(response.status).toBe(status);
+  expect((await response.json()).batchItemFailures).toHaveLength(handler === failure ? 1 : 0);
+});
+
+test.each([
+  ['reads', (message) => message.headers.tenant],
+  [
+    'hides the error of',
+    async (message) => void (await Promise.try(() => message.headersText).catch(() => {})),
+  ],
+  ['republishes', (message) => orders.publish(message)],
+])('LR37: a raw call waits if the handler %s its headers', async (_, handler) => {
+  const { response } = await deliver(signed('raw'), SECRET, vi.fn(handler));
+
+  expect([response.status, await response.text()]).toEqual([
+    503,
+    expect.stringContaining("format: 'batch'"),
+  ]);
+});
+
+test('LR37: so does a raw call whose onFailure reads them', async () => {
+  const hook = orders.webhook(failure, { secret: SECRET, onFailure: (_, one) => one.headers });
+
+  expect((await hook(new Request('http://127.0.0.1:1', signed('raw')))).status).toBe(503);
+});
+
+test('LR37: a raw call is handled if the handler only traces or logs its message', async () => {
+  const handler = vi.fn((message) => [message.trace, JSON.stringify(message)]);
+
+  const { response } = await deliver(signed('raw'), SECRET, handler);
+
+  expect([response.status, await response.json()]).toMatchObject([200, { batchItemFailures: [] }]);
 });

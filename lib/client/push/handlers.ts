@@ -18,9 +18,11 @@ import {
   type PushResult,
   workOffCall,
 } from './pushed-work.ts';
+import { HEADERS_NOT_SENT, RawMessage } from './raw-message.ts';
 import {
   misconfigured,
   readWebhook,
+  responseOf,
   signingKeysOf,
   type WebhookRequest,
   type WebhookSecret,
@@ -46,7 +48,6 @@ export interface LazyWebhookOptions extends PushHandlerOptions {
 export interface Webhook {
   /** For `node:http`, Express and Fastify. It sends the response. */
   <Given extends NodeRequest>(request: Given, response: NodeResponse): Promise<unknown>;
-  /** Send the whole response, because its body lists the failed messages. */
   (request: Request): Promise<Response>;
 }
 
@@ -56,6 +57,10 @@ const NO_SECRET = "the secret function of webhook() must return the push target'
 
 function isWebRequest(request: unknown): request is Request {
   return typeof asFields(asFields(request)['headers'])['get'] === 'function';
+}
+
+function lacksHeaders({ messages }: PushedCall): boolean {
+  return [...messages.keys()].some((one) => one instanceof RawMessage && one.wereHeadersRead);
 }
 
 type MessageSource = PushSource & Pick<DeliveryTools, 'retrying' | 'warn'>;
@@ -99,7 +104,15 @@ export class Handlers<Payload = unknown> {
         return misconfigured(NO_SECRET, warn, error);
       }
       const call = await readWebhook(request, keys, this.#source);
-      return 'messages' in call ? Response.json(await run(call, { signal: request.signal })) : call;
+      if (!('messages' in call)) return call;
+      try {
+        const result = await run(call, { signal: request.signal });
+        if (!lacksHeaders(call)) return responseOf(result, request);
+      } catch (error) {
+        // `onFailure` may read the headers too.
+        if (!lacksHeaders(call)) throw error;
+      }
+      return misconfigured(HEADERS_NOT_SENT, warn);
     };
     const hook = async (request: Request | NodeRequest, response?: NodeResponse) =>
       await (isWebRequest(request)
@@ -142,7 +155,7 @@ export class Handlers<Payload = unknown> {
         onFailure(error, message) {
           if (isSingleActiveQueue && isRepeatedFailure(error, message))
             blockedQueue.reportToTarget(error, message);
-          onFailure?.(error, message);
+          if (!lacksHeaders(call)) onFailure?.(error, message);
         },
       });
     };

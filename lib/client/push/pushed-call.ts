@@ -8,6 +8,7 @@ import type { JsonMembers } from '../shared/message.ts';
 import { membersOf, stringOf } from '../shared/message-object.ts';
 import { type Order, parseOrdering } from '../work/order.ts';
 import { DeliveredMessage } from '../work/received.ts';
+import { RawMessage } from './raw-message.ts';
 
 export interface PushedCall extends Order {
   /** In delivery order, each with its id. */
@@ -174,7 +175,7 @@ export function decodeRaw(
   });
   const bytes = encodeUtf8(fields);
   const stream = text('varve-stream') ?? '';
-  const message = new DeliveredMessage(bytes, membersOf(bytes, 0), {
+  const message = new RawMessage(bytes, membersOf(bytes, 0), {
     sourceId: text('varve-source-id'),
     partition: partitionOf(stream, source),
     body,

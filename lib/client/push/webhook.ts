@@ -1,6 +1,7 @@
 /** Verifies a push call to a URL, which is signed as in Standard Webhooks, and decodes it (SPEC LR16). */
 
 import { encodeUtf8 } from '../../wire/bytes.ts';
+import { FAILURE_STATUS, FAILURE_STATUS_HEADER } from '../../wire/failure-status.ts';
 import { asFields } from '../../wire/fields.ts';
 import { ignored, parseText } from '../resources/group-request.ts';
 import { invalid } from '../shared/client-error.ts';
@@ -8,6 +9,7 @@ import { decodeBase64 } from '../shared/message-object.ts';
 import { type Warn, warnOnce } from '../shared/options.ts';
 import { rejectionOf } from '../work/nack.ts';
 import { decodeEvent, decodeRaw, type PushedCall, type PushSource } from './pushed-call.ts';
+import type { PushResult } from './pushed-work.ts';
 
 export type WebhookSecret = string | undefined | readonly (string | undefined)[];
 
@@ -91,6 +93,13 @@ async function boundedBody(request: WebhookRequest): Promise<Uint8Array<ArrayBuf
     chunks.push(step.value);
   }
   return new Uint8Array(await new Blob(chunks).arrayBuffer());
+}
+
+/** A failure gets its own status, so that it also counts if the body is lost. 0.12.0 would fail the whole call for it. */
+export function responseOf(result: PushResult, { headers }: WebhookRequest): Response {
+  const isUnderstood = headers.get(FAILURE_STATUS_HEADER) === String(FAILURE_STATUS);
+  const status = isUnderstood && result.batchItemFailures.length > 0 ? FAILURE_STATUS : 200;
+  return Response.json(result, { status });
 }
 
 /** For a mistake in the receiver's set-up. After a 503, messages wait and use no attempt. */

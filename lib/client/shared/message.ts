@@ -71,7 +71,7 @@ export class Message<Payload = unknown> {
     const { body: _, ...fields }: { readonly body: Uint8Array } = this;
     return {
       ...fields,
-      ...(this.#headers && { headers: this.headers }),
+      ...(this.#headers && { headers: parseFields(this.#headers) }),
       ...(this.#properties && { properties: this.properties }),
       ...bodyField(this),
     };
@@ -94,7 +94,7 @@ export class Message<Payload = unknown> {
 
   /** The publisher's W3C trace context, as a carrier for a propagator. Empty unless it has a valid `traceparent`. */
   get trace(): { readonly traceparent?: string; readonly tracestate?: string } {
-    const { headers } = this;
+    const headers = parseFields(this.#headers);
     const traceparent = parseTraceparent(headers['traceparent'])?.traceparent;
     if (traceparent === undefined) return {};
     const tracestate = parseTracestate(headers['tracestate']);

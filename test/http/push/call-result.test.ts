@@ -4,6 +4,7 @@ import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { connect } from '../../../lib/client/connect.ts';
 import { reportedResult } from '../../../lib/protocols/http/push/failure-report.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { callerOf, callOf, endpoint, NEVER, SECRET, sendJson } from '../../support/push/calls.ts';
@@ -349,5 +350,51 @@ test.for([
     const text = JSON.stringify({ batchItemFailures, keepsOrder });
 
     expect(reportedResult(text, callOfThree(ordering)).kind).toBe(kind);
+  },
+);
+
+test.for([
+  [second({ delay: '2s' }), done({ offset: 41, delayMs: 2_000 })],
+  ['', failed('http_422')],
+  [listing(), failed('http_422')],
+  [listing({ itemIdentifier: 'g-0-42' }), failed('http_422')],
+  ['{"detail":"not valid"}', failed('http_422')],
+])('PU62: a 422 with the body %j', async ([body, result]) => {
+  const { url } = await endpoint((response) => response.writeHead(422).end(body));
+
+  const { error: _, ...found } = await callerOf().call(callOf({ url }, TWO), NEVER);
+  expect(found).toEqual(result);
+});
+
+test.for([
+  ['the whole response', true, { kind: 'done', failures: [{ offset: 41 }] }],
+  ['only the status', false, { kind: 'failed', code: 'http_422' }],
+])('PU62 LR36: an adapter that sends %s keeps a failure', async ([, sendsBody, result]) => {
+  const hook = connect({ url: 'http://127.0.0.1:1', onWarning() {} })
+    .stream('orders')
+    .webhook(({ offset }) => offset === 40 || Promise.reject(new Error()), { secret: SECRET });
+  const { url } = await endpoint(async (response, { headers, body }) => {
+    const answer = await hook(new Request(url, { method: 'POST', headers, body }));
+    response.writeHead(answer.status).end(sendsBody ? await answer.text() : '');
+  });
+
+  expect(await callerOf().call(callOf({ url }, TWO), NEVER)).toMatchObject(result);
+});
+
+const [FIRST, SECOND] = [{ itemIdentifier: 'g-0-0' }, { itemIdentifier: 'g-0-1' }];
+
+test.for([
+  ['key', { batchItemFailures: [FIRST] }, true],
+  ['key', { batchItemFailures: [FIRST], keepsKeyOrder: true }, undefined],
+  ['key', { batchItemFailures: [FIRST, SECOND] }, undefined],
+  ['key', { batchItemFailures: [{ ...FIRST, unstarted: true }] }, undefined],
+  ['none', { batchItemFailures: [FIRST] }, undefined],
+] as const)(
+  'PU63: whether under ordering %s, %j returns the later messages',
+  ([ordering, response, expected]) => {
+    const result = reportedResult(JSON.stringify(response), callOfThree(ordering));
+
+    expect([result.kind, result.keepsOrder]).toEqual(['done', expected]);
+    expect(result.keepsKeyOrder).toBe(response.keepsKeyOrder);
   },
 );

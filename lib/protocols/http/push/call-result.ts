@@ -4,6 +4,7 @@ import { brotliDecompressSync, constants, unzipSync, zstdDecompressSync } from '
 import { FUNCTION_ERROR, truncatedReason } from '../../../core/groups/failure-reason.ts';
 import { type CallResult, THROWN_HEADER } from '../../../core/push/target.ts';
 import type { PushCall } from '../../../ports/push-caller.ts';
+import { FAILURE_STATUS } from '../../../wire/failure-status.ts';
 import { DONE, reportedResult } from './failure-report.ts';
 import {
   functionError,
@@ -20,7 +21,8 @@ export function urlResult(
   { nowMs, signature }: { readonly nowMs: number; readonly signature: string | undefined },
 ): CallResult {
   if (outcome.kind !== 'answer') return outcome;
-  const result = statusResult(outcome, nowMs) ?? handlerResult(outcome, call);
+  const result =
+    listedResult(outcome, call) ?? statusResult(outcome, nowMs) ?? handlerResult(outcome, call);
   if (result === DONE) return result;
   const secrets = secretsOf(call.target, signature);
   const redact = redactor(secrets);
@@ -36,6 +38,13 @@ export function urlResult(
     ...(one.errorType && { errorType: parseErrorType(redact(one.errorType)) ?? '' }),
   }));
   return { ...result, failures };
+}
+
+/** Undefined unless a 422 lists a failure. Any other fails the whole call (SPEC PU62). */
+function listedResult(answer: Answer, call: PushCall): CallResult | undefined {
+  if (answer.status !== FAILURE_STATUS) return undefined;
+  const result = handlerResult(answer, call);
+  return result.kind === 'done' && result.failures.length > 0 ? result : undefined;
 }
 
 /** Undefined for a 2xx. */

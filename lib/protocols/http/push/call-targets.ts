@@ -7,6 +7,7 @@ import type { CallResult } from '../../../core/push/target.ts';
 import { VERSION } from '../../../core/version.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { PushCall, PushCaller } from '../../../ports/push-caller.ts';
+import { FAILURE_STATUS, FAILURE_STATUS_HEADER } from '../../../wire/failure-status.ts';
 import { checkFunction, createAddressCheck, matches } from './allowed-targets.ts';
 import { functionResult, urlResult } from './call-result.ts';
 import { encodePayload, type Payload, webhookHeaders } from './payloads.ts';
@@ -135,6 +136,7 @@ function createUrlCaller(options: Required<CallerOptions>): Caller {
         ...(authorization !== undefined && { authorization }),
         'user-agent': `varve/${VERSION}`,
         ...call.target.headers,
+        [FAILURE_STATUS_HEADER]: String(FAILURE_STATUS),
         'accept-encoding': 'identity',
       };
       const outcome = await post({ url, headers: sent, body, signal });

@@ -32,15 +32,22 @@ export function reportedResult(text: string, call: PushCall): CallResult {
   const result = reportedFailures(text, call);
   if (result.kind !== 'done') return result;
   const { keepsOrder: isBesideList = false, ...done } = result;
+  const keepsKeyOrder = call.ordering === 'key' && declaresKeyOrder(parseJson(text));
+  const mayHaveStopped = call.ordering === 'key' && !keepsKeyOrder && isLoneFailure(done.failures);
   // Under stream order, a failure ends the call anyway. The field then asks for batches, but only at the top level.
   const keepsOrder =
     call.ordering === 'stream'
       ? declaresOrder(parseJson(text))
-      : done.failures.length > 0 && (isBesideList || declaresOrder(parseJson(text)));
+      : done.failures.length > 0 &&
+        (mayHaveStopped || isBesideList || declaresOrder(parseJson(text)));
   // The same call would follow at once, and without end.
   if (startsNothing(call, done.failures, keepsOrder)) return INVALID;
-  const keepsKeyOrder = call.ordering === 'key' && declaresKeyOrder(parseJson(text));
   return { ...done, ...(keepsOrder && { keepsOrder }), ...(keepsKeyOrder && { keepsKeyOrder }) };
+}
+
+/** How a handler for Kinesis or DynamoDB Streams reports that it has stopped (SPEC PU63). */
+function isLoneFailure([first, ...others]: readonly ItemFailure[]): boolean {
+  return first !== undefined && !first.isUnstarted && others.length === 0;
 }
 
 /** A handler that keeps the order of a whole call keeps that of each key. */

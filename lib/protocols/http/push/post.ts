@@ -16,6 +16,7 @@ import { connect, isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { CallResult } from '../../../core/push/target.ts';
 import { limitSendBuffers } from '../../../system/send-buffers.ts';
+import { FAILURE_STATUS } from '../../../wire/failure-status.ts';
 import { asFields } from '../../../wire/fields.ts';
 import { REPORT_PATTERN } from './failure-report.ts';
 import type { Payload } from './payloads.ts';
@@ -170,6 +171,8 @@ function send({ url, headers, body, signal }: Post, agent: HttpAgent): Promise<O
       if (Number(response.statusCode) < 300) return;
       // The status decides, whatever becomes of the body.
       endErrorPage = finish;
+      // Its body may be a list of failures, which gets as much time as that of a 200.
+      if (response.statusCode === FAILURE_STATUS) return;
       const timer = setTimeout(fail, ERROR_PAGE_MS_MAX);
       response.on('close', () => clearTimeout(timer));
     });
