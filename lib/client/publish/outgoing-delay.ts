@@ -36,6 +36,11 @@ export function writeDelay(message: OutgoingDelay): WrittenDelay | undefined {
   );
 }
 
+/** The client cannot tell whether a time has passed. */
+export function isDelaying(delay: WrittenDelay | undefined): boolean {
+  return delay !== undefined && !('delay_ms' in delay && delay.delay_ms === 0);
+}
+
 function writeExact({ delayMs, deliverAt }: OutgoingDelay): WrittenDelay | undefined {
   if (delayMs !== undefined && deliverAt !== undefined) {
     throw invalid('deliverAt', 'delayMs and deliverAt are mutually exclusive');

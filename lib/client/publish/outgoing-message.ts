@@ -7,11 +7,12 @@ import { HEADERS_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../wire/request-limits.
 import type { LineEntry } from '../read/message-lines.ts';
 import { exactJsonOf, JsonText, parseExact, sourceOf } from '../resources/exact-json.ts';
 import { ClientError, invalid } from '../shared/client-error.ts';
+import { withHops } from '../shared/hops.ts';
 import { Message } from '../shared/message.ts';
 import { decodeBase64 } from '../shared/message-object.ts';
 import { normalize } from '../shared/options.ts';
 import { encodeIdempotencyKey } from './idempotency.ts';
-import { type OutgoingDelay, writeDelay } from './outgoing-delay.ts';
+import { isDelaying, type OutgoingDelay, writeDelay } from './outgoing-delay.ts';
 
 /** Set exactly one. It determines the default content type. */
 export type OutgoingBody<Payload = unknown> =
@@ -67,7 +68,8 @@ export function prepareMessage(given: OutgoingMessage): LineEntry {
     given instanceof Message ? copyOf(given) : normalize.message(withoutPosition(given));
   const { publishingId: id, idempotencyKey: key } = message;
   const idempotencyKey = key === undefined ? undefined : encodeIdempotencyKey(key);
-  return { record: encodeMessage(message), id, delay: writeDelay(message), idempotencyKey };
+  const delay = writeDelay(message);
+  return { record: encodeMessage(message, isDelaying(delay)), id, delay, idempotencyKey };
 }
 
 function isSpreadCopy(given: OutgoingMessage): boolean {
@@ -102,13 +104,14 @@ function copyOf(message: Message): OutgoingMessage {
 }
 
 /** Validates locally so that one bad message does not fail its whole batch. */
-export function encodeMessage(message: OutgoingMessage): Uint8Array {
+export function encodeMessage(message: OutgoingMessage, isDelayed = false): Uint8Array {
   const { key, routingKey, headers, properties } = message;
   const { body, contentType } = encodeBody(message);
   const record: { -readonly [Part in keyof WireRecord]: WireRecord[Part] } = { body, contentType };
   if (key !== undefined) record.key = encodeText(key, 'key');
   if (routingKey !== undefined) record.routingKey = encodeText(routingKey, 'routingKey');
-  if (headers) record.headers = encodeJson(headers, 'headers');
+  const counted = withHops(headers ? encodeJson(headers, 'headers') : undefined, isDelayed);
+  if (counted) record.headers = counted;
   if (properties) record.properties = encodeJson(withWholeTimestamp(properties), 'properties');
   checkSize('headers', record.headers?.length ?? 0, HEADERS_BYTES_MAX);
   checkSize('message', recordBytes(record), MESSAGE_BYTES_MAX);

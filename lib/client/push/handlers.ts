@@ -3,6 +3,7 @@
 import { asFields } from '../../wire/fields.ts';
 import type { DeliveryTools } from '../publish/publish-delivery.ts';
 import { invalid } from '../shared/client-error.ts';
+import { countingHops, HOPS_MAX_DEFAULT } from '../shared/hops.ts';
 import { normalize, warnOnConsole } from '../shared/options.ts';
 import { checkIncoming, requireSchema, type Schema } from '../shared/schema.ts';
 import { lambdaGuard } from '../work/abandoned-work.ts';
@@ -33,6 +34,11 @@ export type LambdaHandler = (
   event: unknown,
   context?: { getRemainingTimeInMillis?(): number },
 ) => Promise<PushResult>;
+
+export interface LambdaHandlerOptions extends PushHandlerOptions {
+  /** The messages that handlers may publish in a chain, 16 by default. A further publish fails the handled message terminally. A delay starts a new chain. */
+  readonly maxHops?: number;
+}
 
 export interface WebhookOptions extends PushHandlerOptions {
   /** The target's `whsec_…` key, or several during a rotation. A missing or empty one is an error. */
@@ -75,10 +81,10 @@ export class Handlers<Payload = unknown> {
   }
 
   /** A Lambda handler for pushed batches, which reports each message by itself. It sends no request. On Lambda, it may end a process whose handler ignores the timeout's signal. */
-  handler(handler: Handler<Payload>, options: PushHandlerOptions = {}): LambdaHandler {
+  handler(handler: Handler<Payload>, options: LambdaHandlerOptions = {}): LambdaHandler {
     const { retrying, warn = warnOnConsole } = this.#source;
-    const settings = normalize.handler(options);
-    const run = this.#runner(this.validating(handler, 'handler'), settings);
+    const { maxHops = HOPS_MAX_DEFAULT, ...settings } = normalize.handler(options);
+    const run = this.#runner(countingHops(this.validating(handler, 'handler'), maxHops), settings);
     return async (event, context) =>
       await run(decodeEvent(event, this.#source), {
         remainingMs: context?.getRemainingTimeInMillis?.(),

@@ -6,6 +6,7 @@ import type { DeliveryTools } from '../publish/publish-delivery.ts';
 import { encodeLine } from '../read/message-lines.ts';
 import { ClientError, invalid } from '../shared/client-error.ts';
 import type { Duration } from '../shared/duration.ts';
+import { outsideChain } from '../shared/hops.ts';
 import type { JsonMembers } from '../shared/message.ts';
 import { apiFields } from '../shared/options.ts';
 import { checkOutgoing, type Schema } from '../shared/schema.ts';
@@ -127,7 +128,7 @@ export class Schedule<Input = unknown> {
     if (!message)
       throw invalid('message', "message is required, such as { json: { job: 'report' } }");
     const { warn } = this.#resource.tools;
-    const entry = prepareMessage(message as OutgoingMessage);
+    const entry = outsideChain(() => prepareMessage(message as OutgoingMessage));
     const line = encodeLine(entry);
     const fields = jsonText(apiFields(declarationOf('schedule', settings))).slice(1, -1);
     // Joined as text, so that numbers in the headers keep their digits.

@@ -17,6 +17,8 @@ type ClientCode =
   /** `signedFetch` found no credentials or region, or the token callback threw; nothing was sent. */
   | 'signing_failed'
   | 'buffer_full'
+  /** The publish would continue a chain of handlers beyond `maxHops`. */
+  | 'too_many_hops'
   | 'publisher_closed'
   /** An earlier request of this named publisher has an unknown outcome, so later messages were not sent. */
   | 'publisher_failed'

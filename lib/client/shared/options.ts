@@ -206,7 +206,7 @@ export const normalize = {
     'member max waitSeconds=wait lease requestId onGap signal keepsOrder',
   ),
   nack: accepting('nack', NACK),
-  handler: accepting('handler', 'concurrency onFailure'),
+  handler: accepting('handler', 'concurrency onFailure maxHops'),
   webhook: accepting('webhook', 'secret concurrency onFailure', '{ secret: process.env.SECRET }'),
 };
 

@@ -50,7 +50,13 @@ interface Digest {
   update(data: Uint8Array | string): { digest(): Uint8Array };
 }
 
+export interface AsyncStorage<Value> {
+  getStore(): Value | undefined;
+  run<Result>(value: Value | undefined, work: () => Result): Result;
+}
+
 interface Modules {
+  'node:async_hooks': { readonly AsyncLocalStorage: new <Value>() => AsyncStorage<Value> };
   'node:http': HttpModule;
   'node:https': HttpModule;
   'node:stream': { readonly Readable: { toWeb(stream: Incoming): unknown } };

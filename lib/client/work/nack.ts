@@ -5,6 +5,7 @@ import { KEY_REUSED } from '../publish/idempotency.ts';
 import type { Duration } from '../resources/group-settings.ts';
 import { markClass } from '../shared/class-mark.ts';
 import { ClientError } from '../shared/client-error.ts';
+import { TOO_MANY_HOPS } from '../shared/hops.ts';
 import { requireKnownNack } from '../shared/options.ts';
 import { wholeTime } from '../shared/whole-times.ts';
 import { withRetryAfter } from './retry-after.ts';
@@ -75,10 +76,12 @@ function reasonOf(thrown: unknown): string {
   return text.startsWith('[object ') ? String(asFields(thrown)['message'] || text) : text;
 }
 
-/** No retry gets past a reused idempotency key (SPEC M21). */
+/** No retry gets past a reused idempotency key, or the end of a chain (SPEC M21, LR38). */
+const TERMINAL_CODES: readonly string[] = [KEY_REUSED, TOO_MANY_HOPS];
+
 function optionsOf(thrown: unknown): NackOptions | undefined {
   if (thrown instanceof Nack) return withRetryAfter({ ...thrown.options });
-  return thrown instanceof ClientError && thrown.code === KEY_REUSED
+  return thrown instanceof ClientError && TERMINAL_CODES.includes(thrown.code)
     ? { terminal: true }
     : undefined;
 }
