@@ -29,21 +29,28 @@ export interface QueueFacts extends Change<QueueView> {
   readonly parked: readonly DeliveryRow[];
   /** The messages below this offset have reached the new `message_ttl`. */
   readonly expiredTo: number;
+  /** The kept messages, which go with the queue. Needed only if `expires` is lowered. */
+  readonly kept?: number;
 }
 
 /** `overBytes` is the number of messages of {@link overflowCandidates} that do not fit in `max_length_bytes`. */
 export function estimateQueue(facts: QueueFacts, overBytes: number): Estimate {
-  const { before, after } = facts;
+  const { before, after, kept = 0 } = facts;
   const hasRoute = after.settings.deadLetter !== undefined;
   const unsent = before.settings.deadLetter && !hasRoute ? after.state.totals.dead : 0;
   const atOnce = countRemoved(facts, overBytes) + unsent;
-  const idleMs = after.rules.expiresMs;
+  const idleMs = loweredExpiresMs(facts);
   const fate = hasRoute && atOnce > 0 ? { isDeadLettered: true as const } : {};
-  if (idleMs === null || idleMs >= (before.rules.expiresMs ?? Number.POSITIVE_INFINITY))
-    return { messages: atOnce, held: 0, ...fate };
-  const messages = depthOf(after) + unsent;
+  if (idleMs === undefined) return { messages: atOnce, held: 0, ...fate };
+  const messages = depthOf(after) + unsent + kept;
   if (abandonedAtMs(after) <= after.nowMs) return { messages, held: 0, idleMs };
   return { messages, held: messages - atOnce, idleMs, ...fate };
+}
+
+/** The new `expires`, if the change lowers it. */
+export function loweredExpiresMs({ before, after }: Change<QueueView>): number | undefined {
+  const idleMs = after.rules.expiresMs ?? Number.POSITIVE_INFINITY;
+  return idleMs < (before.rules.expiresMs ?? Number.POSITIVE_INFINITY) ? idleMs : undefined;
 }
 
 /** The `max_length_bytes` that may drop messages. Undefined if the queue's own count of its bytes shows that it drops none. */

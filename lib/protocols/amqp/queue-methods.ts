@@ -13,7 +13,7 @@ import { quote } from '../../core/quote.ts';
 import { compareFields } from '../../core/values/field-table.ts';
 import { authorize, authorizeBinding } from '../../services/access/authorize.ts';
 import { callerOf } from '../../services/access/exclusive-queues.ts';
-import { hasKeptMessages } from '../../services/dead-letters/count-kept.ts';
+import { countErasable } from '../../services/dead-letters/count-kept.ts';
 import { removeIfOrphaned } from '../../services/dead-letters/keeping-queues.ts';
 import { checkNewQueue } from '../../services/policies/check-shadows.ts';
 import { countReady, declareQueue, describeQueue } from '../../services/queues/manage-queue.ts';
@@ -120,7 +120,7 @@ export class QueueMethods {
       throw preconditionFailed(`queue ${quote(name)} is in use`);
     if (method.ifEmpty && status.messageCount > 0)
       throw preconditionFailed(`queue ${quote(name)} is not empty`);
-    if (method.ifEmpty && (await hasKeptMessages(components, name)))
+    if (method.ifEmpty && (await countErasable(components, name)) > 0)
       throw preconditionFailed(`queue ${quote(name)} has kept dead messages`);
     if (queue) {
       await recordedQueueDeletion(components, name, () => presence.deleteQueue(queue));

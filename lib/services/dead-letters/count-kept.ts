@@ -39,13 +39,13 @@ async function readKeepingQueue(
   return keeping && (await readQueue(components, keeping.name).catch(ignoreGone));
 }
 
-/** Whether deleting this stream or queue would erase kept messages, also those that have died again. */
-export async function hasKeptMessages(components: Components, name: StreamName): Promise<boolean> {
+/** The kept messages that deleting this stream or queue would erase, including those that have died again. */
+export async function countErasable(components: Components, name: StreamName): Promise<number> {
   const id = (await components.log.tail(name))?.streamId;
   const snapshot = id && (await readKeepingQueue(components, { kind: 'stream', name, id }));
-  if (!snapshot) return false;
+  if (!snapshot) return 0;
   const { view, loaded } = snapshot;
   const { totals, outbox } = view.state;
   const count = depthOf(view) + totals.dead + countOf(plannedRuns(outbox));
-  return count > 0 || (await hasKeptMessages(components, loaded.reference.stream));
+  return count + (await countErasable(components, loaded.reference.stream));
 }

@@ -1,4 +1,5 @@
 /** Loads the waiting messages that the estimate for a queue needs. It does not sweep the queue, or count as a use of it. */
+
 import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
 import { expiredClaims, viewAfter } from '../../core/groups/group-view.ts';
 import { PARKED_PAGE } from '../../core/groups/parked-page.ts';
@@ -10,10 +11,12 @@ import { groupSettingsOf } from '../../core/queues/queue-settings.ts';
 import {
   bytesLimitToCheck,
   estimateQueue,
+  loweredExpiresMs,
   overflowCandidates,
 } from '../../core/removals/queue-estimate.ts';
 import type { Estimate } from '../../core/removals/removal.ts';
 import type { Components } from '../components.ts';
+import { countErasable } from '../dead-letters/count-kept.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
 import { rowPages } from '../groups/open-rows.ts';
 import { readQueue } from '../queues/sweep-queue.ts';
@@ -61,7 +64,10 @@ export async function measureQueue(
     expiredTo > first || mayExceedBytes || after.settings.maxAttempts < before.settings.maxAttempts;
   const { rows, isPartial } = needsRows ? await loadParked(components, loaded, endMs) : NO_ROWS;
 
-  const facts = { before, after, parked: [...rows, ...returned], expiredTo };
+  const mayBeDeleted = loweredExpiresMs({ before, after }) !== undefined;
+  const kept = mayBeDeleted ? await countErasable(components, name) : 0;
+
+  const facts = { before, after, parked: [...rows, ...returned], expiredTo, kept };
   const overBytes = mayExceedBytes
     ? await countOverBytes(components, {
         snapshot: { loaded, view: after },

@@ -293,17 +293,24 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 
-  test('DL22: expires waits for kept messages, with few checks', async ({ api }) => {
+  test('Q7 DL22: expires deletes a queue with its kept messages, and counts them', async ({
+    api,
+  }) => {
     await withRejected(api, 'q', { expires: '1m' });
-    for (let hour = 0; hour < 3; hour++) await elapse(api, HOUR);
+    await ok(api, 'POST /v1/queues/q/messages', { messages: [{ text: 'b' }] });
     expect(await keptTexts(api)).toEqual(['a']);
-    const { streamId } = await api.components.catalog.load('q');
-    const { state } = await api.components.groups.load(streamId, 'varve.queue');
-    expect(state.leaseDueMs - api.clock.nowMs()).toBeGreaterThan(1_000);
 
-    await ok(api, `POST ${KEPT}/purge`);
-    await elapse(api, HOUR);
+    await elapse(api, 2 * 60_000);
     expect(await queueNames(api)).toEqual([]);
+    expect(api.warnings).toContainEqual(
+      expect.objectContaining({ reason: 'queue_expired', queue: 'q', count: 2 }),
+    );
+  });
+
+  test('T34: the preview of expires counts kept messages', async ({ api }) => {
+    await withRejected(api, 'q', {});
+    const { removals } = await ok(api, 'POST /v1/queues/q/preview', { expires: '1h' });
+    expect(removals.resources).toMatchObject([{ name: 'q', messages: 1, deleted_after: '1h' }]);
   });
 
   test('DL22: delete_after waits for kept messages', async ({ api }) => {
