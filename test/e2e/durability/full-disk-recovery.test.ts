@@ -164,6 +164,22 @@ test.for(['retry', 'trim'])(
   (verb) => followPostponed({ diskMib: 24, settings: SMALL_SEGMENTS, verb }),
 );
 
+test('FD30 T61: on a full disk, the printed update asks, and then lowers the limit', async () => {
+  const rig = await startOnDisk(24);
+  await rig.ok(`PUT ${STREAM}`, SMALL_SEGMENTS);
+  await rig.ok(`PUT ${GROUP}`, {});
+  await fill(rig, STREAM);
+
+  const [, printed] = /^ +varve (streams update .*)$/m.exec((await rig.status()).out);
+  const terminal = { isTTY: true, isInputTTY: true, input: ['y\n'] };
+  expect(await runCli(printed.replaceAll("'", ''), terminal)).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('"events" would lose about'),
+  });
+
+  await expectRecovery(rig);
+});
+
 fullTest('FD30 FD32 T44: the same holds on a disk of 100 MiB with default segments', () =>
   followPostponed({ diskMib: 100, settings: { max_length_bytes: '10MB' }, verb: 'retry' }),
 );
@@ -202,9 +218,9 @@ test.for(['stream', 'queue'])(
 
 const DEATHS = {
   rejections: (rig) => work(rig, QUEUE, (offset) => offset % 3 === 0 && { requeue: false }),
-  expiry: ({ ok }) => ok(`PATCH ${QUEUE}`, { message_ttl: '1ms' }),
+  expiry: ({ ok }) => ok(`PATCH ${QUEUE}?accept_loss=true`, { message_ttl: '1ms' }),
   async overflow(rig) {
-    await rig.ok(`PATCH ${QUEUE}`, { max_length: 10 });
+    await rig.ok(`PATCH ${QUEUE}?accept_loss=true`, { max_length: 10 });
     await work(rig, QUEUE);
   },
 };
