@@ -146,7 +146,8 @@ test('CDK8: the construct and an attached stage pass acceptLoss to the custom re
   const app = new App();
   const [own, other] = [new CdkStack(app, 'shop'), new CdkStack(app, 'audit')];
   const [logs, jobs] = [{ logs: { max_age: '7D' } }, { jobs: { max_length: 1 } }];
-  new Varve(own, 'Varve', { stage: 'prod', template: folder.path, acceptLoss: logs });
+  const parameters = { AutoExpress: 'true', TableReadUnits: 0, TableWriteUnits: 0 };
+  new Varve(own, 'Varve', { stage: 'prod', template: folder.path, parameters, acceptLoss: logs });
   for (const acceptLoss of [logs, jobs]) Varve.attach(other, { stage: 'prod', acceptLoss });
 
   const expectAccepted = (stack: CdkStack, accepted: object): void =>

@@ -440,6 +440,25 @@ test('an edit of a value that has changed since it was read gets the documented 
   expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
 });
 
+test.for(['policies', 'operator-policies'])(
+  'a refused deletion of one of the %s gets the documented response',
+  async (list) => {
+    const line = `DELETE /v1/${list}/p`;
+    const api = await preparedApi(line);
+    await api.call(`PUT /v1/${list}/p`, {
+      body: { pattern: '', priority: 1, definition: { 'max-length': 9 } },
+    });
+    await api.call(`PUT /v1/${list}/covered`, {
+      body: { pattern: '', definition: { 'max-length': 0 } },
+    });
+    await api.call('PUT /v1/queues/filled');
+    await api.call('POST /v1/queues/filled/messages', { body: 'a' });
+    const response = await readAnswer(await api.open(line));
+
+    expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
+  },
+);
+
 test('a deletion that uncovers delete-after gets the documented response', async () => {
   const line = 'DELETE /v1/policies/p';
   const api = await preparedApi(line);
@@ -461,6 +480,8 @@ const OF_PROBES = /^GET \/(?:health\/\w+|metrics) 400 /;
 /** Covered by the tests above and by group-responses.test.ts. */
 const SEEN = [
   'DELETE /v1/policies/{policy} 200 application/json',
+  'DELETE /v1/policies/{policy} 409 application/problem+json',
+  'DELETE /v1/operator-policies/{policy} 409 application/problem+json',
   // The three routes share their code.
   'PUT /v1/queues/{queue}/push 409 application/problem+json',
   'PUT /v1/streams/{stream}/groups/{group}/push 409 application/problem+json',
