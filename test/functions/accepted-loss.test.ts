@@ -142,7 +142,7 @@ test('CDK9: a rollback restores its entries although the failed limits would now
 test('CDK8: the construct and an attached stage pass acceptLoss to the custom resource', () => {
   using folder = temporaryFolder();
   writeFileSync(join(folder.path, 'template.json'), JSON.stringify(TEMPLATE));
-  vi.spyOn(lambda.Code, 'fromAsset').mockImplementation(() => lambda.Code.fromInline('0'));
+  vi.spyOn(lambda.Code, 'fromAsset').mockImplementation(() => lambda.Code.fromCfnParameters());
   const app = new App();
   const [own, other] = [new CdkStack(app, 'shop'), new CdkStack(app, 'audit')];
   const [logs, jobs] = [{ logs: { max_age: '7D' } }, { jobs: { max_length: 1 } }];
