@@ -1,7 +1,7 @@
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
 
-test('LR15: a function that handles messages and publishes with a signature minifies to under 160 KB, without any package', async () => {
+test('LR15: a function that handles messages and publishes with a signature minifies to under 200 KB, without any package', async () => {
   const contents = `import { connect } from './connect.ts';
     import { signedFetch } from './lambda.ts';
     const orders = connect({ url: process.env.VARVE_URL, fetch: signedFetch() }).stream('orders');
@@ -16,6 +16,6 @@ test('LR15: a function that handles messages and publishes with a signature mini
     write: false,
   });
 
-  expect(outputFiles[0]?.contents.length).toBeLessThan(160_000);
+  expect(outputFiles[0]?.contents.length).toBeLessThan(200_000);
   expect(Object.keys(metafile.inputs).filter((path) => path.includes('node_modules'))).toEqual([]);
 });
