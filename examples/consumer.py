@@ -19,17 +19,12 @@ def consume(stream: str, consumer: str, drain: bool) -> None:
     path = path_of("streams", stream, "messages")
     # on_gap stops the program if messages were deleted before it read them.
     query = {"consumer": consumer, "from_default": "first", "on_gap": "error", "limit": 100}
-    # The first commit stores the start, so that a restart cannot move one such as "next" or "1h".
-    page = call("GET", path, {**query, "limit": 1})
-    offset = page["resolved"]["offset"]
+    # This page is empty. Its commit stores the start, so that a restart cannot move one such as "next" or "1h".
+    page = call("GET", path, {**query, "before": 0})
     while True:
-        # The generation protects a rewind. The source id reveals a restore or a recreated stream.
-        position = {"commit": offset, "generation": page.get("generation")}
-        source = {"Varve-Source-Id": page["source_id"]}
-        page = call("GET", path, {**query, **position, "wait": 0 if drain else WAIT_SECONDS}, headers=source)
+        page = call("GET", path, {**query, "commit": page["cursor"], "wait": 0 if drain else WAIT_SECONDS})
         for message in page["messages"]:
             handle(message)
-        offset = page["next"]
         if not page["messages"]:
             if drain and page["up_to_date"]:
                 return

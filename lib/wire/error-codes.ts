@@ -55,6 +55,8 @@ export const ERROR_CODES = {
   stream_recreated: kind(409, 'The stream was deleted and created again'),
   stream_restored: kind(409, 'The stream was restored to before the position'),
   consumer_rewound: kind(409, 'The consumer was moved to an earlier offset'),
+  cursor_required: kind(409, 'The commit may be from before a rewind or a restore'),
+  selection_mismatch: kind(409, 'The consumer has read with another key or filter'),
   queue_full: transient(409, 'The queue is full'),
   too_many_destinations: kind(409, 'The message has too many destinations'),
   name_taken: kind(409, 'The name belongs to another resource'),

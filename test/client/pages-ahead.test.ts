@@ -1,7 +1,14 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { ConnectOptions } from '../../lib/client/connect.ts';
-import { all, clientOf, fetchOf, offsets, take } from '../support/client/client-api.ts';
+import {
+  all,
+  clientOf,
+  fetchOf,
+  offsets,
+  take,
+  withOffsets,
+} from '../support/client/client-api.ts';
 import { createManualTimer } from '../support/client/client-timers.ts';
 import { copyStores, openApi, packedStores, type Stores } from '../support/read/packed-history.ts';
 
@@ -31,7 +38,7 @@ async function start({ pushInvocations, offers = {}, intercept, ...options }: Op
   onTestFinished(api.close);
   const sent: Sent[] = [];
   const fetch: typeof globalThis.fetch = async (url, init) => {
-    const query = new URL(String(url)).searchParams;
+    const query = new URL(withOffsets(url)).searchParams;
     sent.push({ query, signal: init.signal });
     const from = Number(query.get('from'));
     const response = await (intercept?.(from) ?? fetchOf(api)(url, init));
@@ -113,7 +120,7 @@ test('LR23: a page does not show the offer', async () => {
   const [page] = await all(stream.pages({ from: 0, limit: 10 }));
 
   expect(Reflect.ownKeys(page).toSorted().join(' ')).toBe(
-    'count isUpToDate messages next sourceId start streamId',
+    'count cursor isUpToDate messages next sourceId start streamId',
   );
 });
 

@@ -100,6 +100,24 @@ describe.for([
     },
   );
 
+  test('O23: a trimmed restore point is reported as a gap and as a restore', async () => {
+    const { original, restored } = await setUp(create);
+    const { cursor } = await ok(original, `GET ${STREAM}/messages`);
+    await ok(restored, `POST ${STREAM}/trim`, { before: 7 });
+    const warnings = [{ code: 'stream_restored' }];
+
+    const read = async (query) => (await restored.call(`GET ${STREAM}/messages?${query}`)).json();
+    expect(await read(`from=${cursor}`)).toMatchObject({
+      code: 'offset_trimmed',
+      missing: 2,
+      warnings,
+    });
+    expect(await read(`from=${cursor}&on_gap=continue`)).toMatchObject({
+      gap: { missing: 2 },
+      warnings,
+    });
+  });
+
   test('O23: with onFuture error, a reader fails instead', async () => {
     const rig = await setUp(create);
     const reader = rig.client().stream('s').follow({ onFuture: 'error' });
@@ -168,7 +186,7 @@ describe.for([
     expect(page.start).toBe(1);
   });
 
-  test('C12: only an ack or commit that states its source is capped', async () => {
+  test('C12 C14: an ack is capped by its source, and refused without one', async () => {
     const rig = await setUp(create);
     const client = rig.client();
     const consumer = client.consumer({ stream: 's', name: 'c' });
@@ -180,7 +198,14 @@ describe.for([
     expect(await consumer.ack(9, { sourceId })).toBe(5);
     expect(rig.warnings).toEqual([WARNING, WARNING]);
     expect(await consumer.ack(6)).toBe(7);
-    await ok(rig.restored, `GET ${STREAM}/messages?consumer=c&commit=10`);
+    const refusals = [
+      await rig.restored.call(`GET ${STREAM}/messages?consumer=c&commit=10`),
+      await rig.restored.call(`POST ${STREAM}/consumers/c/ack`, { body: { through: 9 } }),
+    ];
+    for (const refusal of refusals)
+      expect(refusal.json()).toMatchObject({ status: 409, code: 'cursor_required' });
+    expect(await stored(rig.restored)).toBe(7);
+    await ok(rig.restored, `PUT ${STREAM}/consumers/c`, { next: 10 });
     expect(await stored(rig.restored)).toBe(10);
   });
 

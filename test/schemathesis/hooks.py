@@ -55,7 +55,7 @@ QUEUE_PATH = "/v1/queues/{queue}"
 ENQUEUE = f"POST {QUEUE_PATH}/messages"
 SETTLE = [f"POST {path}/{verb}" for path in [*GROUPS, QUEUE_PATH] for verb in ("ack", "nack", "release", "extend")]
 DURATION = re.compile(r"(^|[-_])(age|after|window|ttl|timeout|lease|expires|per|base|cap)$")
-POSITIONS = ("from", "from_default", "start", "before")
+POSITIONS = ("from", "from_default", "start", "before", "from_offset", "start_after")
 SELECT = re.compile(r"/(queues|groups)/\{\w+\}/(get|errors|deliveries|retry|redrive|discard)$")
 
 # What was restored, by its path, and is as it was then; of a group with the claim of its member.
@@ -447,8 +447,12 @@ def give_durations_units(settings):
 def keep_positions_near(asked):
     """A number far past the end of a stream is refused as a mistaken time."""
     for name in POSITIONS if isinstance(asked, dict) else ():
-        if re.fullmatch(r"\d{10,}", str(asked.get(name))):
+        # A cursor is opaque, and comes from a response.
+        if re.fullmatch(r"\d{10,}|c1\..*", str(asked.get(name))):
             asked[name] = 0
+    for name in ("offsets", "original_offsets") if isinstance(asked, dict) else ():
+        if isinstance(asked.get(name), list):
+            asked[name] = [offset % 1_000_000_000 for offset in asked[name]]
     if isinstance(asked, dict) and re.fullmatch(r"\d{15,}", str(asked.get("until"))):
         # Nor may a time be after the year 9999.
         asked["until"] = "2020-01-01T00:00:00Z"
@@ -544,7 +548,7 @@ def keep_together(case):
         case "POST /v1/streams/{stream}/trim":
             # At most the next offset of the stream, which a schema cannot know.
             case.body["before"] = 0
-        case "POST /v1/streams/{stream}/purge":
+        case "POST /v1/streams/{stream}/purge" | "POST /v1/queues/{queue}/purge":
             if "before" in case.query:
                 case.query["before"] = 0
         case "GET /v1/queues/{queue}/errors":
@@ -606,6 +610,9 @@ def align_run(case):
     asked = case.body if isinstance(case.body, dict) else case.query or {}
     if "key" in asked:
         asked.pop("keys", None)
+    if "before" in asked:
+        # At most the end of the queue, which a schema cannot know.
+        asked["before"] = 0
     cursor = asked.pop("cursor", None)
     if cursor and "key" not in asked and case.path.endswith("/retry"):
         asked["cursor"] = cursor.split(".")[0]

@@ -17,8 +17,10 @@ import { jsonRequest } from '../transport/json-request.ts';
 import { brief, lasting, type Retrying, retried } from '../transport/retry.ts';
 import { streamPath, type Transport } from '../transport/transport.ts';
 import { parseMs } from '../work/work-stop.ts';
+import { ackQuery } from './ack-query.ts';
+import { sendWithCursors } from './cursors.ts';
 import { type ReadFilterOptions, sourceHeader } from './filter.ts';
-import { integer, loadPage, type Page, type PageQuery } from './page.ts';
+import { cursorOf, integer, loadPage, type Page, type PageQuery } from './page.ts';
 import { Poller, type Polling } from './polling.ts';
 import {
   firstQuery,
@@ -83,7 +85,7 @@ export class Consumer {
   async get(): Promise<number | undefined> {
     this.#forgetEndedReader();
     try {
-      return (await this.#request('GET', this.#path)).next;
+      return this.#continueFrom(await this.#request('GET', this.#path));
     } catch (error) {
       if (error instanceof ClientError && error.code === 'no_stored_offset') return undefined;
       throw error;
@@ -93,25 +95,29 @@ export class Consumer {
   /** Overwrites the offset, even with a lower one. Returns the stored offset, as {@link ack} does. */
   async set(next: number): Promise<number> {
     this.#forgetEndedReader();
-    return (await this.#request('PUT', this.#path, { body: { next } })).next;
+    return this.#continueFrom(await this.#request('PUT', this.#path, { body: { next } }));
   }
 
   /**
-   * Advances the offset past this message. Never moves back, so duplicate and late acks are safe. Rejects with
-   * `consumer_rewound` after a rewind since `generation`, by default that of this client's latest reader. After a
-   * restore since `sourceId`, which has the same default, it stores at most the restore point, and warns.
+   * Advances the offset past the message with this offset, or to this cursor. Never moves back, so duplicate and late
+   * acks are safe. Rejects with `consumer_rewound` after a rewind since `generation`, by default that of the cursor or
+   * of this client's latest reader. After a restore since `sourceId`, which has the same default, it stores at most
+   * the restore point, and warns. If it needs one of them and has none, it rejects with `cursor_required`.
    */
   async ack(
-    through: number,
+    through: number | string,
     options?: { readonly generation?: number | undefined; readonly sourceId?: string | undefined },
   ): Promise<number> {
     const { stream, name } = this.#options;
     const reader = this.#tools.readers?.latest(stream, name);
-    const generation = options?.generation ?? reader?.generation;
-    const stored = await this.#request('POST', `${this.#path}/ack`, {
-      body: { through, generation },
-      sourceId: options?.sourceId ?? reader?.sourceId,
-    });
+    const query = ackQuery(through, { ...options, reader });
+    const stored = await sendWithCursors(query, ({ commit, generation, sourceId }) =>
+      this.#request('POST', `${this.#path}/ack`, {
+        body: { through: typeof commit === 'number' ? commit - 1 : commit, generation },
+        sourceId,
+      }),
+    );
+    const { generation } = query;
     if (generation !== undefined && reader?.generation === generation)
       reader.generation = stored.generation ?? generation;
     return stored.next;
@@ -128,6 +134,11 @@ export class Consumer {
 
   #forgetEndedReader(): void {
     this.#tools.readers?.forgetEnded(this.#options.stream, this.#options.name);
+  }
+
+  #continueFrom({ next, generation = 0 }: ConsumerInfo): number {
+    this.#tools.readers?.noteRewind(this.#options.stream, this.#options.name, generation);
+    return next;
   }
 
   async *pages(
@@ -158,9 +169,9 @@ export class Consumer {
       if (current.count > 0) busyAtMs = this.#nowMs();
       const leftMs = Math.max(busyAtMs + idleMs - this.#nowMs(), 0);
       const isIdle = current.isUpToDate && leftMs === 0 && !signal.aborted;
-      if (isIdle) return await this.#commit(current, signal);
+      if (isIdle) return await this.#commit(current, options);
       page = await this.#next(options, { poller, leftMs }, current);
-      if (page === undefined && isFinished) await this.#commit(current, signal);
+      if (page === undefined && isFinished) await this.#commit(current, options);
     }
   }
 
@@ -170,7 +181,7 @@ export class Consumer {
     options: ConsumeOptions & ReportsGeneration & { readonly signal: AbortSignal },
   ): AsyncGenerator<Page, boolean, void> {
     if (page.generation !== undefined) options.onGeneration?.(page.generation);
-    if (page.sourceId !== undefined) options.onSource?.(page.sourceId);
+    options.onCursor?.(cursorOf(page));
     if (page.gap !== undefined) options.onGap?.(page.gap);
     if (page.count === 0) return false;
     const checked = this.#schema
@@ -193,9 +204,13 @@ export class Consumer {
   }
 
   /** Uses a read because, unlike `ack`, it checks that the stream was not recreated. */
-  async #commit(page: Page, stop: AbortSignal): Promise<void> {
+  async #commit(
+    page: Page,
+    { signal: stop, ...options }: ConsumeOptions & { readonly signal: AbortSignal },
+  ): Promise<void> {
     const { transport, retrying, signal, warn = warnOnConsole } = this.#tools;
-    const query = { ...this.#query({}, page), warn, limit: 1, onGap: 'continue' } as const;
+    const bounds = { limit: 1, before: page.next, onGap: 'continue', onFuture: 'clamp' } as const;
+    const query = { ...this.#query(options, page), ...bounds, warn };
     const deadline = new StopDeadline(retrying.timer, stop);
     try {
       await deadline.limit(signal, (limited) =>
@@ -244,8 +259,7 @@ export class Consumer {
       limit: options.pageMessages,
       streamId: before?.streamId,
       sourceId: before?.sourceId,
-      commit: before?.next,
-      generation: before?.generation,
+      commit: before?.cursor,
     };
   }
 

@@ -1,6 +1,6 @@
 /**
  * An incremental server-sent events parser. `data` stays as bytes so that JSON numbers keep their precision. Accepts LF
- * and CRLF, and ignores ids and comments.
+ * and CRLF, and ignores comments.
  */
 import { joinBytes } from '../../wire/bytes.ts';
 import { badAnswer } from '../shared/client-error.ts';
@@ -9,6 +9,8 @@ export interface ServerEvent {
   /** Defaults to `message`. */
   readonly name: string;
   readonly data: Uint8Array;
+  /** Only if the event itself has one. */
+  readonly id?: string;
 }
 
 const LINE_FEED = 0x0a;
@@ -25,6 +27,7 @@ export class EventParser {
   /** The incomplete last line. */
   #rest: Uint8Array = new Uint8Array();
   #name = '';
+  #id: string | undefined;
   #data: Uint8Array[] = [];
 
   /** Returns the events that these bytes complete. */
@@ -55,19 +58,21 @@ export class EventParser {
     const valueStart = line[nameEnd + 1] === SPACE ? nameEnd + 2 : nameEnd + 1;
     const value = line.subarray(valueStart);
     if (field === 'event') this.#name = decoder.decode(value);
+    if (field === 'id') this.#id = decoder.decode(value);
     if (field === 'data') this.#data.push(value);
     return undefined;
   }
 
   /** Discards events without data. */
   #finish(): ServerEvent | undefined {
-    const [name, data] = [this.#name || 'message', this.#data];
+    const [name, id, data] = [this.#name || 'message', this.#id, this.#data];
     this.#name = '';
+    this.#id = undefined;
     this.#data = [];
     if (data.length === 0) return undefined;
     const feed = Uint8Array.of(LINE_FEED);
     const parts = data.flatMap((part, index) => (index === 0 ? [part] : [feed, part]));
-    return { name, data: joined(parts) };
+    return { name, data: joined(parts), ...(id !== undefined && { id }) };
   }
 }
 

@@ -9,9 +9,9 @@ import type { Message } from '../shared/message.ts';
 import { FOREIGN_ANSWER } from '../transport/problem.ts';
 import { pauseBeforeRetry, type Retrying } from '../transport/retry.ts';
 import { isFiltering } from './filter.ts';
-import { type LiveEvent, type LiveTools, liveEvents } from './live-events.ts';
+import { type LiveEvent, type LiveHistory, type LiveTools, liveEvents } from './live-events.ts';
 import { findNewest } from './newest.ts';
-import { isFollowedRestore, loadPage, type Page } from './page.ts';
+import { cursorOf, isFollowedRestore, loadPage, type Page } from './page.ts';
 import { Poller, type Polling } from './polling.ts';
 import {
   pageQuery,
@@ -100,7 +100,7 @@ async function* poll(follower: Follower): AsyncGenerator<Message, void, void> {
 function* pageMessages(follower: Follower, page: Page): Generator<Message, void, void> {
   const { cursor } = follower;
   cursor.streamId = page.streamId;
-  noteSource(follower, page);
+  noteHistory(follower, { ...cursorOf(page), sourceId: page.sourceId });
   cursor.from = page.start;
   for (const message of page.messages) {
     cursor.from = message.offset + 1;
@@ -111,10 +111,14 @@ function* pageMessages(follower: Follower, page: Page): Generator<Message, void,
 }
 
 /** A response without the source's header counts as no change. */
-function noteSource({ cursor, options }: Follower, { sourceId }: Pick<Page, 'sourceId'>): void {
-  if (sourceId === undefined) return;
+function noteHistory(
+  { cursor, options }: Follower,
+  reached: LiveHistory & { readonly offset: number },
+): void {
+  const { sourceId = cursor.sourceId, offset, timeMs } = reached;
   cursor.sourceId = sourceId;
-  options.onSource?.(sourceId);
+  cursor.timeMs = timeMs;
+  if (sourceId !== undefined) options.onCursor?.({ sourceId, offset, timeMs });
 }
 
 async function* stayLive(follower: Follower): AsyncGenerator<Message, void, void> {
@@ -122,7 +126,8 @@ async function* stayLive(follower: Follower): AsyncGenerator<Message, void, void
   let pings = 0;
   for await (const event of liveEvents(tools, pageQuery(options, cursor), options.signal)) {
     follower.wasLive = true;
-    noteSource(follower, event);
+    const offset = event.kind === 'gap' ? event.gap.firstAvailable : event.next;
+    noteHistory(follower, { sourceId: event.sourceId, timeMs: event.timeMs, offset });
     // The first ping arrives on connect; only a second shows that the connection is stable.
     if (event.kind !== 'ping' || ++pings > 1) follower.failures = 0;
     yield* eventMessages(follower, event);

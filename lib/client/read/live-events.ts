@@ -8,13 +8,13 @@ import type { Message } from '../shared/message.ts';
 import { type Timer, within } from '../shared/timer.ts';
 import { eventError } from '../transport/problem.ts';
 import type { Transport } from '../transport/transport.ts';
+import { sendWithCursors } from './cursors.ts';
 import { decodeEventBatch } from './event-batch.ts';
 import { EventParser, type ServerEvent } from './event-parser.ts';
 import { readRequest } from './filter.ts';
 import {
   type Gap,
   integer,
-  type Page,
   type PageQuery,
   parseGap,
   reportReadWarnings,
@@ -29,6 +29,12 @@ export type LiveEvent =
   | { readonly kind: 'gap'; readonly gap: Gap }
   | { readonly kind: 'ping'; readonly next: number };
 
+/** The parts of a cursor that an event's response and id state. */
+export interface LiveHistory {
+  readonly sourceId?: string | undefined;
+  readonly timeMs?: number | undefined;
+}
+
 export interface LiveTools {
   readonly transport: Transport;
   readonly timer: Timer;
@@ -39,16 +45,11 @@ export async function* liveEvents(
   { transport, timer }: LiveTools,
   query: PageQuery,
   signal: AbortSignal,
-): AsyncGenerator<LiveEvent & Pick<Page, 'sourceId'>, void, void> {
-  const place = {
-    stream: query.stream,
-    isSuperStream: query.isSuperStream,
-    accept: 'text/event-stream',
-    sourceId: query.sourceId,
-  };
-  const { response, close } = await transport.open({
-    ...readRequest(place, query, startQuery(query)),
-    signal,
+): AsyncGenerator<LiveEvent & LiveHistory, void, void> {
+  const { response, close } = await sendWithCursors(query, (sent) => {
+    const { stream, isSuperStream, sourceId } = sent;
+    const place = { stream, isSuperStream, accept: 'text/event-stream', sourceId };
+    return transport.open({ ...readRequest(place, sent, startQuery(sent)), signal });
   });
   try {
     reportReadWarnings(response.headers, query);
@@ -56,11 +57,17 @@ export async function* liveEvents(
     for await (const event of serverEvents(response, { timer, signal })) {
       if (event.name === 'message') return;
       const live = liveEvent(event, sourceId);
-      if (live !== undefined) yield { ...live, sourceId };
+      if (live !== undefined) yield { ...live, sourceId, timeMs: timeOf(event) };
     }
   } finally {
     close();
   }
+}
+
+/** The sixth field of its id (SPEC O29). */
+function timeOf({ id }: ServerEvent): number | undefined {
+  const text = id?.split(',')[5];
+  return text === undefined ? undefined : integer(text, 'the time in an event id');
 }
 
 /** Ignores unknown events for forward compatibility. */

@@ -55,7 +55,7 @@ export async function findNewest(load: LoadPage, options: Reader): Promise<Newes
     const oldest = oldestOffset(page);
     if (oldest === undefined) continue;
     // The pages after it are empty, so it ends where the read does.
-    only = start === last.next ? { ...page, next: last.next } : undefined;
+    only = start === last.next ? { ...page, next: last.next, cursor: last.cursor } : undefined;
     start = oldest;
   }
   return { start: { from: start, ifStreamId: streamId }, before: last.next, only };

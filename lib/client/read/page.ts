@@ -3,6 +3,7 @@
  * `next`; with a filter they need only increase.
  */
 import { blockChunks, parseBlock } from '../../wire/block.ts';
+import { type Cursor, parseCursor, writeCursor } from '../../wire/cursor.ts';
 import { BLOCKS_PARAMETER, decodeFrames, type Frame, MESSAGES_TYPE } from '../../wire/frame.ts';
 import { decodeRecord } from '../../wire/record.ts';
 import { isRelativeStart } from '../../wire/relative-start.ts';
@@ -12,6 +13,7 @@ import { badAnswer, ClientError } from '../shared/client-error.ts';
 import { Message } from '../shared/message.ts';
 import { headerWarnings, type Warn, warnOnce } from '../shared/options.ts';
 import type { Transport, WholeAnswer } from '../transport/transport.ts';
+import { sendWithCursors } from './cursors.ts';
 import { isFiltering, type ReadFilterOptions, readRequest } from './filter.ts';
 
 /** Requested messages that are no longer retained (SPEC O5, O16). */
@@ -29,7 +31,9 @@ export interface Page<Payload = unknown> {
   readonly count: number;
   /** The first message's offset, or `next` for an empty page. */
   readonly start: number;
-  /** The offset to resume from. */
+  /** Pass this as `from` or `commit` to continue. Unlike `next`, it reveals a restore, a recreated stream or a rewind. */
+  readonly cursor: string;
+  /** The offset after the page. */
   readonly next: number;
   /** Whether the page reached the tail. */
   readonly isUpToDate: boolean;
@@ -66,7 +70,7 @@ export interface PageQuery extends ReadFilterOptions {
   /** Instead of `limit`: asks for the end of the range. */
   readonly newest?: number | undefined;
   readonly consumer?: string | undefined;
-  readonly commit?: number | undefined;
+  readonly commit?: number | string | undefined;
   readonly generation?: number | undefined;
   readonly track?: boolean | undefined;
   readonly fromDefault?: number | string | undefined;
@@ -86,11 +90,13 @@ export async function loadPage(
   query: PageQuery,
   signal: AbortSignal,
 ): Promise<Page> {
+  const request = (asked: PageQuery): Promise<Page> =>
+    sendWithCursors(asked, (sent) => requestPage(transport, sent, signal));
   try {
-    return await requestPage(transport, query, signal);
+    return await request(query);
   } catch (error) {
     if (!isFollowedRestore(error, query)) throw error;
-    return await requestPage(transport, { ...query, onFuture: 'clamp' }, signal);
+    return await request({ ...query, onFuture: 'clamp' });
   }
 }
 
@@ -123,6 +129,10 @@ async function requestPage(
   const previous = response.headers.get('varve-previous');
   if (previous !== null) previousOffsets.set(page, integer(previous, 'Varve-Previous'));
   return page;
+}
+
+export function cursorOf({ cursor, next, sourceId, streamId }: Page): Cursor {
+  return parseCursor(cursor) ?? { sourceId: sourceId ?? streamId, offset: next };
 }
 
 /** Where the search for the newest messages continues, unless this page has ended it (SPEC O25). */
@@ -160,7 +170,6 @@ export function startQuery({ from, streamId, onGap, onFuture, ...query }: PageQu
 }
 
 function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
-  const { from, track } = query;
   const gap = headers.has('varve-gap') ? parseGap(headers.get('varve-gap') ?? '') : undefined;
   const next = integer(headers.get('varve-next'), 'Varve-Next');
   const streamId = headers.get('varve-stream-id');
@@ -169,13 +178,11 @@ function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
   const frames = wellFormed(() => decodeFrames(bytes, { allowsBlocks: true }));
   const start = gap?.firstAvailable ?? resolvedOffset(headers.get('varve-resolved'));
   const requested = gap?.requested ?? start;
-  const isOffset = typeof from === 'number' && from >= 0 && !track && query.newest === undefined;
-  const isRestored = headerWarnings(headers).some(({ code }) => code === 'stream_restored');
-  const isExact = isOffset && !headers.has('varve-clamped') && !isRestored;
+  const from = expectedStart(headers, query);
   const sourceId = sourceIdIn(headers);
   const isFiltered = isFiltering(query);
   // A filtered long poll may hit a gap after skipping some messages.
-  if (isExact && (isFiltered ? requested < from : requested !== from)) {
+  if (from !== undefined && (isFiltered ? requested < from : requested !== from)) {
     throw badAnswer(`the page starts at offset ${requested}, expected ${from}`);
   }
   const skipped = skippedCount(frames, start);
@@ -184,6 +191,7 @@ function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
     messages: { [Symbol.iterator]: () => decodeMessages(frames, start, sourceId) },
     count: frames.reduce((sum, frame) => sum + frame.count, 0) - skipped,
     start,
+    cursor: cursorIn(headers, { frames, next, sourceId: sourceId ?? query.sourceId ?? streamId }),
     next,
     isUpToDate: headers.get('varve-up-to-date') === 'true',
     streamId,
@@ -192,6 +200,32 @@ function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
     ...(gap && { gap }),
     ...(query.consumer !== undefined && consumerStart(headers)),
   };
+}
+
+/** Undefined unless the request names the offset at which the page must start. */
+function expectedStart(headers: Headers, query: PageQuery): number | undefined {
+  const from = parseCursor(query.from)?.offset ?? query.from;
+  const isOffset =
+    typeof from === 'number' && from >= 0 && !query.track && query.newest === undefined;
+  const isRestored = headerWarnings(headers).some(({ code }) => code === 'stream_restored');
+  return isOffset && !headers.has('varve-clamped') && !isRestored ? from : undefined;
+}
+
+function cursorIn(
+  headers: Headers,
+  page: { readonly frames: readonly Frame[]; readonly next: number; readonly sourceId: string },
+): string {
+  const { frames, next: offset, sourceId } = page;
+  const generation = headers.has('varve-generation')
+    ? Number(headers.get('varve-generation'))
+    : undefined;
+  // 0.12.0 states only these parts.
+  const cursor = parseCursor(headers.get('varve-cursor')) ?? { sourceId, offset, generation };
+  // With the time of its last message, a replay asks for the same URLs again, which a browser has cached (SPEC LR27).
+  const { position, count = 0 } = frames.at(-1) ?? {};
+  const isCached =
+    headers.has('etag') && position !== undefined && position.base + count === offset;
+  return writeCursor(isCached ? { ...cursor, timeMs: position.timestampMs } : cursor);
 }
 
 function consumerStart(headers: Headers): Pick<Page, 'hasRelativeStart' | 'hasStartPastEnd'> {

@@ -8,6 +8,7 @@ import { PAGES_AHEAD_MAX } from '../../wire/request-limits.ts';
 import { ClientError } from '../shared/client-error.ts';
 import { pauseBeforeRetry, type Retrying } from '../transport/retry.ts';
 import type { Transport } from '../transport/transport.ts';
+import { movedTo } from './cursors.ts';
 import { loadPage, offeredEnds, type Page, type PageQuery } from './page.ts';
 import { isSmallFunction } from './small-function.ts';
 
@@ -116,5 +117,6 @@ export class PagesAhead {
 }
 
 function upTo(query: PageQuery, from: number, end: number): PageQuery {
-  return { ...query, from, limit: Math.min(end - from, query.limit ?? Number.POSITIVE_INFINITY) };
+  const limit = Math.min(end - from, query.limit ?? Number.POSITIVE_INFINITY);
+  return { ...query, from: movedTo(query.from, from), limit };
 }

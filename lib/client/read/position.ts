@@ -3,7 +3,7 @@ import { asFields } from '../../wire/fields.ts';
 import type { DateLike } from '../publish/outgoing-delay.ts';
 import { invalid } from '../shared/client-error.ts';
 
-/** An offset, -100 for the newest 100, `first`, `last`, `next`, an age such as `1h`, `ts:…` or a Date. A number is never a time. */
+/** A cursor, an offset, -100 for the newest 100, `first`, `last`, `next`, an age such as `1h`, `ts:…` or a Date. A number is never a time. */
 export type Position = number | string | DateLike;
 
 /** JSON would turn an invalid Date into null, which means the default position. */

@@ -3,14 +3,16 @@
  * duplicating or skipping messages.
  */
 
+import { type Cursor, parseCursor, writeCursor } from '../../wire/cursor.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import { READ_LIMIT_MAX } from '../../wire/request-limits.ts';
 import type { DateLike } from '../publish/outgoing-delay.ts';
 import type { Message } from '../shared/message.ts';
 import type { Warn } from '../shared/options.ts';
 import { letRequestsLeave } from '../shared/timer.ts';
+import { movedTo } from './cursors.ts';
 import type { ReadFilterOptions } from './filter.ts';
-import type { Gap, Page, PageQuery } from './page.ts';
+import { cursorOf, type Gap, type Page, type PageQuery } from './page.ts';
 import { type AheadTools, PagesAhead } from './pages-ahead.ts';
 import { type Position, writePosition } from './position.ts';
 
@@ -19,15 +21,15 @@ const NEVER_STORED_PREFIX = 'amq.ctag-';
 
 export interface StartOptions extends ReadFilterOptions {
   readonly stream: string;
-  /** `first` by default. A count such as -100 applies before `key` and `filter`. */
+  /** The `cursor` of a page or message, or another position; `first` by default. A count such as -100 applies before `key` and `filter`. */
   readonly from?: Position;
   /** Starts at the newest messages that match `key` and `filter`, this many of them. `from` is then the lower bound. */
   readonly newest?: number;
   /** Reads as this consumer: without `from` it starts at the offset that is stored for it. */
   readonly consumer?: string;
-  /** Advances the consumer's stored offset to this value before reading. */
-  readonly commit?: number;
-  /** The `generation` of the page that `commit` refers to. */
+  /** Before reading, advances the consumer's stored offset to this `cursor` of a page, or to this offset. */
+  readonly commit?: number | string;
+  /** For an offset in `commit`: the `generation` of its page. */
   readonly generation?: number;
   /** Prefers the consumer's stored offset, using `from` only when there is none. A relative `from` is then stored. */
   readonly track?: boolean;
@@ -35,7 +37,7 @@ export interface StartOptions extends ReadFilterOptions {
   readonly fromDefault?: Position;
   /** Called before the first message after a gap. Without it, a gap fails with `offset_trimmed`. */
   readonly onGap?: (gap: Gap) => void;
-  /** The `sourceId` that was saved with `from` or `commit`, so that a restore since then is noticed. */
+  /** The `sourceId` that was saved with an offset in `from` or `commit`. A cursor includes it. */
   readonly sourceId?: string | undefined;
   /**
    * By default, an offset past the tail starts at the tail, and one that a restore has lost goes back to the restore
@@ -63,7 +65,8 @@ export interface ReadOptions extends StartOptions {
 
 export interface ReportsGeneration {
   readonly onGeneration?: (generation: number) => void;
-  readonly onSource?: (sourceId: string) => void;
+  /** Gets the end of each page or event before its messages are yielded. */
+  readonly onCursor?: (cursor: Cursor) => void;
 }
 
 interface ReportsWarnings {
@@ -85,6 +88,8 @@ export interface ReadCursor {
   streamId: string | undefined;
   /** The last that a response stated. */
   sourceId?: string | undefined;
+  /** That of the cursor in the last response, if it had one. */
+  timeMs?: number | undefined;
 }
 
 /** Each page repeats a warning. With a function of its own, every reader reports it once. */
@@ -93,6 +98,8 @@ export function withOwnWarnings<Options>(options: Options, warn: Warn | undefine
 }
 
 export function startOf({ from, consumer, sourceId }: StartOptions): ReadCursor {
+  const cursor = parseCursor(from);
+  if (cursor !== undefined) return { ...cursor, from: cursor.offset, streamId: undefined };
   return {
     from: writePosition('from', from) ?? (consumer === undefined ? 'first' : undefined),
     streamId: undefined,
@@ -105,7 +112,7 @@ export function pageQuery(
   options: ReadOptions & ReportsWarnings & Pick<PageQuery, 'isSuperStream'>,
   cursor: ReadCursor,
 ): PageQuery {
-  const { from, streamId, sourceId } = cursor;
+  const { streamId, sourceId } = cursor;
   const { stream, onGap, onFuture = 'clamp', until, pageBytes } = options;
   const { filter, match, matchUnfiltered, key } = options;
   return {
@@ -115,7 +122,7 @@ export function pageQuery(
     match,
     matchUnfiltered,
     ...(key !== undefined && { key }),
-    from,
+    from: positionOf(cursor),
     streamId: streamId ?? options.ifStreamId,
     sourceId,
     followsRestore: onFuture !== 'error',
@@ -124,10 +131,15 @@ export function pageQuery(
     onFuture: streamId === undefined ? onFuture : 'error',
     bytesMax: pageBytes,
     until: writePosition('until', typeof until === 'number' ? Math.ceil(until) : until),
-    before: options.before,
+    before: options.before ?? undefined,
     warn: options.warn,
     ...(streamId === undefined && consumerQuery(options)),
   };
+}
+
+function positionOf({ from, sourceId, timeMs }: ReadCursor): PageQuery['from'] {
+  if (typeof from !== 'number' || sourceId === undefined || timeMs === undefined) return from;
+  return writeCursor({ sourceId, offset: from, timeMs });
 }
 
 export function firstQuery(options: ReadOptions): PageQuery {
@@ -152,12 +164,10 @@ export async function loadTracked(
 ): Promise<Page> {
   const page = await load(query, signal);
   if (!page.hasRelativeStart || query.consumer?.startsWith(NEVER_STORED_PREFIX)) return page;
-  const { gap, start, generation, streamId, sourceId } = page;
+  const { gap, start, cursor, streamId, sourceId } = page;
+  const commit = movedTo(cursor, gap?.requested ?? start);
   // The page is read again, because another reader with this name may have stored its start first.
-  return await load(
-    { ...query, commit: gap?.requested ?? start, generation, streamId, sourceId },
-    signal,
-  );
+  return await load({ ...query, commit, streamId, sourceId }, signal);
 }
 
 export async function* readPages(
@@ -168,6 +178,7 @@ export async function* readPages(
   const abort = linkAbort(options.signal);
   let left = options.limit ?? Number.POSITIVE_INFINITY;
   let { sourceId } = cursor;
+  let reached: Cursor | undefined;
   const ahead = pagesAheadOf(load, options, abort.signal);
   const loadAt = (place: ReadCursor, previous?: Page) => {
     const query = { ...pageQuery(options, place), limit: Math.min(left, READ_LIMIT_MAX) };
@@ -181,19 +192,30 @@ export async function* readPages(
       if (page.generation !== undefined) options.onGeneration?.(page.generation);
       left -= page.count;
       sourceId = page.sourceId ?? sourceId;
-      if (sourceId !== undefined) options.onSource?.(sourceId);
-      const behind = { from: page.next, streamId: page.streamId, sourceId };
+      reached = continued(reached, page);
+      options.onCursor?.({ ...reached, sourceId: sourceId ?? reached.sourceId });
+      const behind = { from: page.next, streamId: page.streamId, sourceId, timeMs: reached.timeMs };
       prefetch = isLast(page, left, options) ? undefined : loadAt(behind, page);
       // Prevents an unhandled rejection. The error is thrown when the page is awaited.
       prefetch?.catch(() => undefined);
       // Otherwise a caller that processes the page synchronously would delay the prefetch until it is done.
       if (prefetch !== undefined) await letRequestsLeave();
       if (page.gap !== undefined) options.onGap?.(page.gap);
-      yield page;
+      yield { ...page, cursor: writeCursor(reached) };
     }
   } finally {
     abort.end();
   }
+}
+
+/** Only the first request names the consumer, so later pages take its generation and selection from the one before. */
+function continued(before: Cursor | undefined, page: Page): Cursor {
+  const { generation, selection, ...place } = cursorOf(page);
+  return {
+    ...place,
+    generation: generation ?? before?.generation,
+    selection: selection ?? before?.selection,
+  };
 }
 
 /** A caller that sets the size of pages expects two of them in memory. */

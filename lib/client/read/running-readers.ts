@@ -1,14 +1,17 @@
 /**
- * The generations and sources of a client's readers. An ack sends those of its consumer's reader, so that it can
- * neither undo a rewind nor pass a restore point (SPEC C8, C12).
+ * The cursors of a client's readers. An ack takes the parts of its consumer's reader, so that it can neither undo a
+ * rewind nor pass a restore point, and stores that reader's selection (SPEC C8, C12, C15).
  */
+import type { Cursor } from '../../wire/cursor.ts';
 import type { ReportsGeneration } from './read.ts';
 
-interface Reader {
+export interface Reader {
   readonly key: string;
   readonly stream: string;
   generation?: number | undefined;
-  sourceId?: string | undefined;
+  selection?: number | undefined;
+  /** Its time applies only up to its offset. */
+  reached?: Cursor | undefined;
 }
 
 type Items<Item> = AsyncGenerator<Item, void, void>;
@@ -33,10 +36,16 @@ export class RunningReaders {
     this.#ended.delete(keyOf(stream, consumer));
   }
 
+  /** Such a program also knows of the consumer's last rewind, which its acks must state. */
+  noteRewind(stream: string, consumer: string, generation: number): void {
+    this.#end({ key: keyOf(stream, consumer), stream, ...(generation > 0 && { generation }) });
+  }
+
   /** For a program that has deleted the stream, or read it from `current`. Its acks may belong to that new source. */
   forgetSources(stream: string, current?: string): void {
     for (const reader of this.#ended.values())
-      if (reader.stream === stream && reader.sourceId !== current) reader.sourceId = undefined;
+      if (reader.stream === stream && reader.reached?.sourceId !== current)
+        reader.reached = current === undefined ? undefined : { sourceId: current, offset: 0 };
   }
 
   /** Starts a reader, and tracks its generation. */
@@ -45,25 +54,27 @@ export class RunningReaders {
     start: (options: Options & ReportsGeneration) => Items<Item>,
   ): Items<Item> {
     const { stream, consumer } = options;
-    if (consumer === undefined) return start({ ...options, onSource: this.#sourceWatcher(stream) });
+    if (consumer === undefined) return start({ ...options, onCursor: this.#sourceWatcher(stream) });
     const reader: Reader = { key: keyOf(stream, consumer), stream };
     const onGeneration = (generation: number) => {
       reader.generation = generation;
     };
-    const onSource = (sourceId: string): void => {
-      const isRestored = reader.sourceId !== undefined && reader.sourceId !== sourceId;
+    const onCursor = (cursor: Cursor): void => {
+      const isRestored =
+        reader.reached !== undefined && reader.reached.sourceId !== cursor.sourceId;
       // A negative generation is an offset that the reader had reached, which the restore may have taken back.
       if (isRestored && reader.generation !== undefined)
         reader.generation = Math.max(reader.generation, 0);
-      reader.sourceId = sourceId;
+      reader.selection = cursor.selection ?? reader.selection;
+      reader.reached = cursor;
     };
-    return this.#tracked(reader, start({ ...options, onGeneration, onSource }));
+    return this.#tracked(reader, start({ ...options, onGeneration, onCursor }));
   }
 
   /** A follower reports its source with every event, so only a change counts. */
-  #sourceWatcher(stream: string): (sourceId: string) => void {
+  #sourceWatcher(stream: string): (cursor: Cursor) => void {
     let latest: string | undefined;
-    return (sourceId) => {
+    return ({ sourceId }) => {
       if (sourceId !== latest) this.forgetSources(stream, sourceId);
       latest = sourceId;
     };
@@ -75,10 +86,14 @@ export class RunningReaders {
       yield* items;
     } finally {
       this.#readers.delete(reader);
-      this.#ended.delete(reader.key);
-      this.#ended.set(reader.key, reader);
-      const [oldest = ''] = this.#ended.keys();
-      if (this.#ended.size > ENDED_MAX) this.#ended.delete(oldest);
+      this.#end(reader);
     }
+  }
+
+  #end(reader: Reader): void {
+    this.#ended.delete(reader.key);
+    this.#ended.set(reader.key, reader);
+    const [oldest = ''] = this.#ended.keys();
+    if (this.#ended.size > ENDED_MAX) this.#ended.delete(oldest);
   }
 }

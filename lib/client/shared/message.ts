@@ -3,6 +3,7 @@
  * whole page.
  */
 
+import { writeCursor } from '../../wire/cursor.ts';
 import { asFields } from '../../wire/fields.ts';
 import { scanFields } from '../../wire/json-text.ts';
 import type { WireRecord } from '../../wire/record.ts';
@@ -80,6 +81,12 @@ export class Message<Payload = unknown> {
   /** Throws TypeError on invalid UTF-8. */
   text(): string {
     return decoder.decode(this.body);
+  }
+
+  /** Pass this as `from` to continue after the message. Undefined without a `sourceId`. */
+  get cursor(): string | undefined {
+    const { sourceId, offset, timestamp: timeMs } = this;
+    return sourceId && writeCursor({ sourceId, offset: offset + 1, timeMs });
   }
 
   /** Empty when there are none. */

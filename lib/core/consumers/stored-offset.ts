@@ -12,6 +12,8 @@ export interface StoredOffset {
   readonly generation: number;
   /** The last stored commit had no generation, so its reader may overwrite a rewind. */
   readonly hasUnfencedReader: boolean;
+  /** The `selectionHash` of the commits since the last `set`. Absent if none stated one. */
+  readonly selection?: number;
 }
 
 /** `set` can move the offset back; `advance` cannot (SPEC C1). */
@@ -21,6 +23,8 @@ export interface OffsetChange {
   readonly nowMs: number;
   /** For an `advance`: the latest `readerGeneration` that its reader got. */
   readonly generation?: number | undefined;
+  /** For an `advance`: the `selectionHash` of its reader, if that is known. */
+  readonly selection?: number | undefined;
   /** For a `set`: it is the commit of a reader whose protocol has no generation. */
   readonly isCommit?: boolean | undefined;
 }
@@ -29,6 +33,8 @@ export type OffsetOutcome =
   | { readonly kind: 'stored'; readonly stored: StoredOffset; readonly isRewind?: true }
   /** The commit is from before a rewind, and was ignored. */
   | { readonly kind: 'stale'; readonly stored: StoredOffset }
+  /** The commit is for other messages than the stored offset, and was ignored (SPEC C15). */
+  | { readonly kind: 'mismatch'; readonly stored: StoredOffset }
   /** The offset is past the stream's `next`; nothing is stored (SPEC C4). */
   | { readonly kind: 'beyond'; readonly next: Offset };
 
@@ -55,6 +61,11 @@ export function isRewound(stored: StoredOffset, generation: number | undefined):
   return stored.next < offsetReached(generation);
 }
 
+/** Whether the offset may have passed messages of this selection unread. */
+export function isOtherSelection(stored: StoredOffset, selection: number | undefined): boolean {
+  return selection !== undefined && (stored.selection ?? selection) !== selection;
+}
+
 /** A restore takes the stream and its stored offsets back, which is no rewind for a reader from before it. */
 export function generationAfterRestore(
   generation: number | undefined,
@@ -75,6 +86,7 @@ export function applyOffsetChange(
 ): OffsetOutcome {
   if (change.next > next) return { kind: 'beyond', next };
   if (change.kind === 'advance' && before !== undefined) {
+    if (isOtherSelection(before, change.selection)) return { kind: 'mismatch', stored: before };
     if (isRewound(before, change.generation)) return { kind: 'stale', stored: before };
     if (before.next >= change.next) return { kind: 'stored', stored: before };
   }
@@ -87,6 +99,7 @@ export function changedOffset(
   before: StoredOffset | undefined,
   change: OffsetChange,
 ): StoredOffset {
+  const selection = change.kind === 'set' ? undefined : (change.selection ?? before?.selection);
   return {
     next: change.next,
     writtenMs: change.nowMs,
@@ -95,6 +108,7 @@ export function changedOffset(
       change.kind === 'set' && !change.isCommit
         ? before?.hasUnfencedReader === true
         : change.generation === undefined,
+    ...(selection !== undefined && { selection }),
   };
 }
 

@@ -31,6 +31,11 @@ export function farFuture(field: string, ms: number): Misreading | undefined {
 /** No reader is this far ahead of its stream, but a time in seconds or any smaller unit is. */
 const PAST_END_MAX = 1_000_000_000;
 
+/** `next` is the end of the stream or queue (SPEC O26). */
+export function isTimeAsOffset(offset: number, next: number): boolean {
+  return offset - next >= PAST_END_MAX;
+}
+
 /** Such a position would skip every message (SPEC O26). `next` is the end of the stream. */
 export function misreadPosition(
   field: string,
@@ -38,7 +43,7 @@ export function misreadPosition(
   next: number,
 ): Misreading | undefined {
   if (position.kind === 'time') return farFuture(field, position.ms);
-  if (position.kind !== 'offset' || position.offset - next < PAST_END_MAX) return undefined;
+  if (position.kind !== 'offset' || !isTimeAsOffset(position.offset, next)) return undefined;
   const { offset } = position;
   const isMs = offset >= EARLIEST_INTEGER_MS && offset < YEAR_10000_MS;
   return {

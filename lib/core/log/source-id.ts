@@ -13,6 +13,8 @@ export interface Source {
   readonly streamId: string;
   /** Oldest first. Undefined for an event id that lists none, which does not mean that there were none. */
   readonly restores: readonly Pick<Restore, 'at' | 'next'>[] | undefined;
+  /** The time of its cursor, which also reveals a restore that nothing has recorded (SPEC O28). */
+  readonly timeMs?: number | undefined;
 }
 
 /** Bounds the length of an id. */

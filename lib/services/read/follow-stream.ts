@@ -31,6 +31,8 @@ export interface Progress {
   readonly covered: number;
   readonly count: number;
   readonly bytes: number;
+  /** The stream's newest timestamp when that offset was covered. */
+  readonly timeMs: number;
 }
 
 export interface FollowRequest extends Omit<ReadRequest, 'limit' | 'bytesMax' | 'waitMs'> {
@@ -38,7 +40,7 @@ export interface FollowRequest extends Omit<ReadRequest, 'limit' | 'bytesMax' | 
   readonly limit?: number;
   readonly bytesMax?: number;
   /** Progress of an earlier connection. Overrides the position, unless its consumer was rewound. */
-  readonly resume?: Progress & { readonly generation?: number | undefined };
+  readonly resume?: Omit<Progress, 'timeMs'> & { readonly generation?: number | undefined };
 }
 
 export type FollowEvent = { readonly progress: Progress } & (
@@ -75,7 +77,8 @@ export async function followStream(
 ): Promise<Following> {
   const loaded = await loadStream(components, request.stream, request.ifStreamId);
   const { state, start } = await startOrResume(components, loaded, request);
-  const progress = { count: 0, bytes: 0, ...request.resume, covered: start.offset - 1 };
+  const { timeMs } = state;
+  const progress = { count: 0, bytes: 0, ...request.resume, covered: start.offset - 1, timeMs };
   const from = start.gap === undefined ? start.offset : offset(start.gap.requested);
   const metadata: PageMetadata = {
     streamId: state.streamId,
@@ -89,6 +92,7 @@ export async function followStream(
     isCommitIgnored: start.isCommitIgnored,
     first: state.first,
     tail: state.next,
+    timeMs,
     ...reach(start.offset, state.next, request),
   };
   const { filtering, consumer } = request;
@@ -286,7 +290,8 @@ class Follower {
 
   async #sendAfterGap(page: ReadPage, gap: Gap): Promise<void> {
     if (this.#options.request.onGap === 'error') throw offsetTrimmed(gap);
-    const progress = { ...this.#progress, covered: gap.firstAvailable - 1 };
+    const { timeMs } = page.state;
+    const progress = { ...this.#progress, covered: gap.firstAvailable - 1, timeMs };
     await this.#send({ kind: 'gap', gap, progress });
     await this.#sendMessages(page);
   }
@@ -297,6 +302,7 @@ class Follower {
       covered: next - 1,
       count: before.count + count,
       bytes: before.bytes + bytes,
+      timeMs: state.timeMs,
     };
     this.#from = next;
     const { next: tail, lastChunk } = state;

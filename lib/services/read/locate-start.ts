@@ -9,20 +9,25 @@ import {
   type TimeOutside,
 } from '../../core/log/position.ts';
 import { describePosition } from '../../core/log/position-syntax.ts';
-import { classifyTime, misreadPosition } from '../../core/log/position-warnings.ts';
+import { classifyTime, isTimeAsOffset, misreadPosition } from '../../core/log/position-warnings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
+import type { Warning } from '../../core/warnings/warning.ts';
 import type { Components } from '../components.ts';
-import { LogError, refuse } from '../shared/log-error.ts';
+import { invalid, LogError, refuse } from '../shared/log-error.ts';
 import type { Rollback } from '../streams/missed-restore.ts';
 
 export interface StartRequest {
   readonly position: Position;
   /** The position as the client wrote it, if any. */
   readonly from?: string;
+  /** The offset before which the read ends. */
+  readonly before?: number | undefined;
   readonly onGap: 'continue' | 'error';
   readonly onFuture: 'clamp' | 'error';
   /** Set over HTTP. The brokers' protocols clamp such an offset, as the brokers do. */
   readonly refusesTimeAsOffset?: boolean;
+  /** Set if the position was taken back to a restore point, which the error of a gap then reports too. */
+  readonly restored?: Warning | undefined;
 }
 
 export interface LocatedStart extends Start {
@@ -40,15 +45,24 @@ export async function locateStart(
   state: StreamState,
   request: StartRequest,
 ): Promise<LocatedStart> {
-  if (request.refusesTimeAsOffset) refuse(misreadPosition('from', request.position, state.next));
+  refuseTimeAsOffset(state, request);
   const position = await resolvable(components, state, request.position);
   const start = resolvePosition(position, state);
-  if (start.gap !== undefined && request.onGap === 'error') throw offsetTrimmed(start.gap);
+  if (start.gap !== undefined && request.onGap === 'error')
+    throw offsetTrimmed(start.gap, request.restored);
   if (start.clamped && request.onFuture === 'error') throw pastTail(request.position, state);
 
   const why = request.from === undefined ? 'the default' : describePosition(request.position);
   const resolved = { from: request.from ?? 'first', offset: start.offset, why };
   return { ...start, timeOutside: position.timeOutside, resolved };
+}
+
+export function refuseTimeAsOffset({ next }: StreamState, request: StartRequest): void {
+  if (!request.refusesTimeAsOffset) return;
+  refuse(misreadPosition('from', request.position, next));
+  const { before } = request;
+  if (before !== undefined && isTimeAsOffset(before, next))
+    throw invalid('before', `before takes an offset, and ${before} looks like a time; use until`);
 }
 
 async function resolvable(
@@ -75,15 +89,16 @@ async function resolvable(
   }
 }
 
-export function offsetTrimmed(gap: Gap): LogError {
+export function offsetTrimmed(gap: Gap, restored?: Warning): LogError {
   return new LogError(
-    `offset ${gap.requested} is ${gap.lost ? 'lost from storage' : 'no longer retained'}; the first available offset is ${gap.firstAvailable}`,
+    `${restored ? `${restored.message}, but ` : ''}offset ${gap.requested} is ${gap.lost ? 'lost from storage' : 'no longer retained'}; the first available offset is ${gap.firstAvailable}`,
     {
       code: 'offset_trimmed',
       details: {
         first_available: gap.firstAvailable,
         missing: gap.missing,
         ...(gap.lost && { lost: true }),
+        ...(restored && { warnings: [restored] }),
       },
     },
   );

@@ -19,6 +19,7 @@ export class MatchCollector {
   #count = 0;
   #bytes = 0;
   #next: number;
+  #nextTimeMs: number | undefined;
 
   constructor(bounds: PageBounds, matches: RecordMatcher) {
     this.#bounds = bounds;
@@ -42,6 +43,7 @@ export class MatchCollector {
       this.#skipTo(chunk.base);
       if (chunk.timeMs >= (this.#bounds.untilMs ?? Number.POSITIVE_INFINITY)) return 'until';
       const ended = this.#addChunk(chunk);
+      if (ended === 'bytes') this.#nextTimeMs = chunk.timeMs;
       if (ended !== undefined) return ended;
     }
     this.#skipTo(end);
@@ -55,6 +57,7 @@ export class MatchCollector {
       bytes: this.#bytes,
       next: offset(this.#next),
       ended,
+      ...(this.#nextTimeMs !== undefined && { nextTimeMs: this.#nextTimeMs }),
     };
   }
 

@@ -25,6 +25,8 @@ export interface Slices {
   readonly next: Offset;
   /** Why the page ended. `until`: at that time, or at the offset `before`. `chunks`: the input was exhausted. `scan`: a filtered read reached its work limit. */
   readonly ended: 'limit' | 'bytes' | 'until' | 'chunks' | 'scan';
+  /** Set if a filtered page ended at a match that did not fit: the timestamp of that message. */
+  readonly nextTimeMs?: number;
 }
 
 export function takeSlices(chunks: readonly StoredChunk[], bounds: PageBounds): Slices {

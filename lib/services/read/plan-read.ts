@@ -27,6 +27,7 @@ export interface ReadPlan {
   readonly clamped?: true;
   readonly timeOutside?: LocatedStart['timeOutside'];
   readonly isCommitIgnored?: LocatedStart['isCommitIgnored'];
+  readonly rollback?: LocatedStart['rollback'];
   readonly first: Offset;
   readonly tail: Offset;
   /** The start of the next plan. */
@@ -57,6 +58,7 @@ export async function planRead(
     ...(start.clamped && { clamped: true }),
     timeOutside: start.timeOutside,
     isCommitIgnored: start.isCommitIgnored,
+    rollback: start.rollback,
     first,
     // The last object can include messages that arrived during the request.
     tail: offset(Math.max(next, tail)),

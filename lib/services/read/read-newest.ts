@@ -9,6 +9,7 @@ import type { StreamState } from '../../core/log/stream-state.ts';
 import type { LogStore, StoredChunk } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
 import { loadStream } from '../streams/load-stream.ts';
+import { rollbackWarning } from '../streams/missed-restore.ts';
 import { offsetTrimmed } from './locate-start.ts';
 import { lastSlices } from './page-slices.ts';
 import { type MessagePage, messagePage, type ReadRequest } from './read-messages.ts';
@@ -49,7 +50,8 @@ export async function readNewest(
     ? (start.gap?.requested ?? start.offset)
     : Math.max(start.offset, found.first);
   const gap = found.lost ?? trimmedGap(offset(lowest), found);
-  if (gap !== undefined && request.onGap === 'error') throw offsetTrimmed(gap);
+  if (gap !== undefined && request.onGap === 'error')
+    throw offsetTrimmed(gap, rollbackWarning(request.stream, 'from', start.rollback));
   const from = gap?.firstAvailable ?? found.from;
   const previous = offset(gap?.requested ?? from);
   const resolved = { ...start.resolved, offset: offset(from), why: 'the newest messages' };

@@ -10,7 +10,7 @@ export interface OffsetRequest extends ReaderRequest {
 export async function resolveOffset(components: Components, request: OffsetRequest) {
   const loaded = await loadStream(components, request.stream, request.ifStreamId);
   const { state, start } = await startReader(components, loaded, request);
-  const { resolved, gap, clamped, timeOutside, isCommitIgnored } = start;
+  const { resolved, gap, clamped, timeOutside, isCommitIgnored, rollback } = start;
   const { first, next, streamId } = state;
   return {
     resolved,
@@ -18,6 +18,7 @@ export async function resolveOffset(components: Components, request: OffsetReque
     ...(clamped && { clamped }),
     timeOutside,
     isCommitIgnored,
+    rollback,
     first,
     next,
     streamId,

@@ -1,8 +1,9 @@
-/** Compares an offset from a reader's source with the stream's present history (SPEC O23). */
-import type { StreamName } from '../../core/log/ids.ts';
+/** Compares an offset from a reader's source with the stream's present history (SPEC O23, O28). */
+import { offset, type StreamName } from '../../core/log/ids.ts';
 import { restorePoint, type Source, sourceIdOf } from '../../core/log/source-id.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { Warning } from '../../core/warnings/warning.ts';
+import type { LogStore } from '../../ports/log-store.ts';
 import { LogError } from '../shared/log-error.ts';
 import { streamRecreated } from './load-stream.ts';
 
@@ -12,22 +13,65 @@ export interface Rollback {
   readonly point: number;
 }
 
+/** A restore that a reader's source predates. */
+export interface MissedRestore {
+  /** Offsets from here on may name other messages than those that the reader got. */
+  readonly point: number;
+  /** What was written before this time came from the backup. */
+  readonly restoredMs: number;
+}
+
+/** The first offset that a reader has not read, and the history in which it got there, if it stated that. */
+export interface Reached {
+  readonly stream: StreamName;
+  readonly next: number | undefined;
+  readonly source: Source | undefined;
+}
+
 /** Undefined unless the source is known to predate a restore. Throws for the source of another incarnation. */
-export function missedPoint(
+export async function findMissedRestore(
+  log: Pick<LogStore, 'findTime'>,
   state: StreamState,
-  { stream, source }: { readonly stream: StreamName; readonly source?: Source | undefined },
-): number | undefined {
+  { stream, next, source }: Reached,
+): Promise<MissedRestore | undefined> {
   if (source === undefined) return undefined;
   if (source.streamId !== state.streamId) throw streamRecreated(stream, source.streamId, state);
-  return restorePoint(state, source);
+  const point = restorePoint(state, source);
+  const restoredMs = state.restores?.at(-1)?.at ?? 0;
+  const { timeMs } = source;
+  if (next !== undefined && timeMs !== undefined) {
+    const end = Math.min(next, point ?? next);
+    const known = await knownEnd(log, state, { end, timeMs });
+    if (known < end) return { point: known, restoredMs: Math.max(restoredMs, timeMs + 1) };
+  }
+  return point === undefined ? undefined : { point, restoredMs };
+}
+
+/**
+ * The end of the messages below `end` that existed at that time. Timestamps never decrease, so it is `end` if the
+ * message before it, or any later one, is that old.
+ */
+async function knownEnd(
+  log: Pick<LogStore, 'findTime'>,
+  { streamId, first, next, timeMs: newestMs, segment }: StreamState,
+  { end, timeMs }: { readonly end: number; readonly timeMs: number },
+): Promise<number> {
+  const last = offset(Math.min(end, next));
+  const isBeforeSegment = segment && segment.firstTimeMs <= timeMs && last <= segment.first + 1;
+  if (newestMs <= timeMs || isBeforeSegment || last <= first) return last;
+  const firstLater = (from: number): Promise<number> =>
+    log.findTime({ streamId, first: offset(from), next: last, timeMs: timeMs + 1 });
+  // One lookup settles the ordinary case, in which nothing was restored.
+  return (await firstLater(last - 1)) === last ? last : await firstLater(first);
 }
 
 export function rollbackOf(
   requested: number | undefined,
-  point: number | undefined,
+  missed: MissedRestore | undefined,
 ): Rollback | undefined {
-  if (requested === undefined || point === undefined || requested <= point) return undefined;
-  return { requested, point };
+  if (requested === undefined || missed === undefined || requested <= missed.point)
+    return undefined;
+  return { requested, point: missed.point };
 }
 
 function describeRollback(stream: string, { requested, point }: Rollback): string {

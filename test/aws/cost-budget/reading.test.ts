@@ -1,6 +1,7 @@
 /** The cost of reading pages (services/read-page), in table reads and GETs. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { OPERATION_UNITS, sumUnits, type Units } from '../../../lib/cli/cost/operation-units.ts';
+import type { Source } from '../../../lib/core/log/source-id.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { readMessages } from '../../../lib/services/read/read-messages.ts';
 import { type PageRequest, readPage } from '../../../lib/services/read/read-page.ts';
@@ -164,6 +165,25 @@ describe('a page of history', () => {
   });
 });
 
+describe('a cursor', () => {
+  test.each([
+    ['at the tail', { from: 100, later: 0 }],
+    ['at the tail, before a new chunk', { from: 100, later: 1 }],
+    ['far behind', { from: 10, later: 0 }],
+    ['far behind a busy stream', { from: 10, later: 100 }],
+    ['that a busy stream has left behind', { from: 100, later: 100 }],
+  ])('O28: %s costs as much as its offset', async (_where, { from, later }) => {
+    const store = await openStream();
+    await publishTimes(store, 100);
+    const source = { streamId: STREAM_ID, restores: [], timeMs: store.clock.nowMs() };
+    await publishTimes(store, later);
+
+    expect(await requestCost(await readerOf(store), from, source)).toEqual(
+      await requestCost(await readerOf(store), from),
+    );
+  });
+});
+
 describe('a time lookup', () => {
   test.each([100, 1_000])('among %i chunks is a binary search and one GET', async (chunks) => {
     const store = await openStream();
@@ -197,7 +217,7 @@ describe('a time lookup', () => {
 });
 
 /** Returns the cost of a whole read request, from finding the stream to its page. */
-async function requestCost(store: CountedStore, from: number): Promise<Units> {
+async function requestCost(store: CountedStore, from: number, source?: Source): Promise<Units> {
   const waker = createLocalWaker();
   const components = createComponents({
     store: { ...store, waker },
@@ -210,6 +230,7 @@ async function requestCost(store: CountedStore, from: number): Promise<Units> {
     stream: STREAM,
     position: { kind: 'offset' as const, offset: at(from) },
     from: String(from),
+    source,
     onGap: 'continue' as const,
     onFuture: 'clamp' as const,
     limit: PAGE.limit,

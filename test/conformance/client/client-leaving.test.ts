@@ -2,7 +2,7 @@
 import { describe, expect } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import { inProcess, test } from '../../support/api-test.ts';
-import { clientOf, fetchOf, take } from '../../support/client/client-api.ts';
+import { clientOf, fetchOf, take, withOffsets } from '../../support/client/client-api.ts';
 import { createManualTimer } from '../../support/client/client-timers.ts';
 import { startCuttingProxy } from '../../support/client/cutting-proxy.ts';
 import { listen } from '../../support/http/listen.ts';
@@ -21,7 +21,7 @@ describe('a follower releases its connection', () => {
     const client = clientOf(api, {
       retry: { attempts: 2 },
       fetch: async (input, init) => {
-        if (!String(input).includes('from=0')) return await pass(input, init);
+        if (!withOffsets(input).includes('from=0')) return await pass(input, init);
         left.push(signals.every((signal) => signal?.aborted));
         signals.push(init?.signal);
         return new Response('<html>', {

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { inProcess, test } from '../../support/api-test.ts';
 import { clientOf } from '../../support/client/client-api.ts';
-import { ack, store, storedOf } from '../../support/consumers/consumer-steps.ts';
+import { store, storedOf } from '../../support/consumers/consumer-steps.ts';
 import { STREAM } from '../../support/publish/publish-steps.ts';
 import { createLineReader } from '../../support/read/line-reader.ts';
 import { retained } from '../../support/read/read-steps.ts';
@@ -46,21 +46,6 @@ test('C8: each rewind refuses earlier commits that come with a position', async 
     next: 3,
     side_effects: 'none',
   });
-});
-
-test('C8: a rewind warns if the last stored commit had no generation', async ({ api }) => {
-  await retained(api, 0, 10);
-  const warnings = [];
-  const consumer = clientOf(api, { onWarning: (text) => warnings.push(text) }).consumer(C);
-  await ack(api, 'c', 4);
-  await consumer.set(6);
-  expect(warnings).toEqual([]);
-  await consumer.set(2);
-  expect(warnings.splice(0)).toEqual([expect.stringContaining('can overwrite this rewind')]);
-
-  await consumer.ack(4, await consumer.describe());
-  await consumer.set(2);
-  expect(warnings).toEqual([]);
 });
 
 test.for(['continues', 'stops'])(

@@ -246,6 +246,8 @@ const ELSEWHERE: readonly ErrorCode[] = [
   'headers_too_large',
   'claim_lost',
   'consumer_rewound',
+  'cursor_required',
+  'selection_mismatch',
   'stream_restored',
   'member_not_found',
   'too_many_claims',

@@ -178,7 +178,7 @@ test('LR4: an event stream by POST takes the same bounds', async ({ api }) => {
   });
   const events = await openEvents(api, { from: 3, limit: 2 });
 
-  expect(response.text).toMatch(/id: 4,2,2,\w{32}\nevent: batch\n/);
+  expect(response.text).toMatch(/id: 4,2,2,\w{32}(?:,,\d+)?\nevent: batch\n/);
   expect(await events.rest()).toMatchObject([{ id: '4,2,2' }, { id: '4,2,2', data: '[DONE]' }]);
   expect(pageOf(await read(api, { from: 3, limit: 2 })).next).toBe(5);
 });

@@ -58,6 +58,7 @@ describe('an offset below first', () => {
       stream_id: expect.any(String),
       poll_after_ms: 0,
       source_id: expect.any(String),
+      cursor: expect.any(String),
     });
     expect(await resolve(api, { from })).toEqual({
       warnings: [expect.objectContaining({ code: 'offset_trimmed' })],

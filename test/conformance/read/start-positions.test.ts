@@ -43,6 +43,7 @@ describe('an empty stream', () => {
       stream_id: ID,
       poll_after_ms: 1_000,
       source_id: expect.any(String),
+      cursor: expect.any(String),
       warnings,
     });
   });
@@ -214,6 +215,7 @@ test('O15: a response reports next, and up_to_date at the tail', async ({ api })
     stream_id: ID,
     poll_after_ms: 1_000,
     source_id: expect.any(String),
+    cursor: expect.any(String),
   });
   expect(await readPage(api, { from: 0, limit: 2 })).toMatchObject({
     next: 2,
@@ -221,6 +223,7 @@ test('O15: a response reports next, and up_to_date at the tail', async ({ api })
     up_to_date: false,
     poll_after_ms: 0,
     source_id: expect.any(String),
+    cursor: expect.any(String),
   });
 });
 

@@ -55,6 +55,7 @@ localTest('LR1: a publish ends the wait immediately', async ({ api }) => {
     stream_id: expect.any(String),
     poll_after_ms: 0,
     source_id: expect.any(String),
+    cursor: expect.any(String),
   });
   expect(api.clock.waiting()).toBe(0);
 });
@@ -78,6 +79,7 @@ localTest.for([1, 20])(
       resolved: { offset: 3 },
       poll_after_ms: expect.any(Number),
       source_id: expect.any(String),
+      cursor: expect.any(String),
     });
   },
 );

@@ -5,6 +5,8 @@ const SAVE = 'lib/stores/aws/consumers/save-offset.ts';
 const ITEM = 'lib/stores/aws/consumers/consumer-item.ts';
 const COUNTER = 'lib/stores/aws/consumers/consumer-counter.ts';
 const KEEP = 'lib/stores/aws/consumers/evict-consumers.ts';
+const COMMIT = 'lib/services/consumers/commit-offset.ts';
+const RESTORE = 'lib/services/streams/missed-restore.ts';
 
 export const CONSUMER_MUTATIONS: readonly Mutation[] = [
   {
@@ -117,6 +119,57 @@ export const CONSUMER_MUTATIONS: readonly Mutation[] = [
         find: '    consumerPartition(id),\n    publisherNameKey',
         replace: '    publisherNameKey',
       },
+    ],
+  },
+  {
+    name: 'cursor-time-inclusive',
+    what: 'takes a message with the timestamp of a cursor for a later one',
+    scenario: 'resuming',
+    seedsMax: 200,
+    patches: [{ file: RESTORE, find: 'timeMs: timeMs + 1 }', replace: 'timeMs }' }],
+  },
+  {
+    name: 'cursor-time-ignored',
+    what: 'continues a cursor at its offset although earlier messages are new',
+    scenario: 'resuming',
+    seedsMax: 200,
+    patches: [{ file: RESTORE, find: 'newestMs <= timeMs ||', replace: 'true ||' }],
+  },
+  {
+    name: 'cursor-past-end',
+    what: 'keeps a cursor that is past the end of the stream',
+    scenario: 'resuming',
+    seedsMax: 200,
+    patches: [{ file: RESTORE, find: 'offset(Math.min(end, next))', replace: 'offset(end)' }],
+  },
+  {
+    name: 'cursor-back-one',
+    what: 'takes a cursor back by only one message',
+    scenario: 'resuming',
+    seedsMax: 200,
+    patches: [{ file: RESTORE, find: 'await firstLater(first)', replace: 'last - 1' }],
+  },
+  {
+    name: 'commit-without-generation',
+    what: 'stores a commit without a generation after a rewind',
+    scenario: 'resuming',
+    seedsMax: 200,
+    patches: [{ file: COMMIT, find: 'generation = 0 }', replace: 'generation }' }],
+  },
+  {
+    name: 'selection-replaced',
+    what: 'lets a commit replace the selection of another reader',
+    scenario: 'resuming',
+    seedsMax: 200,
+    patches: [always(ITEM, `\${isSame} OR \${hasNone}`)],
+  },
+  {
+    name: 'selection-outlives-seek',
+    what: 'keeps a selection after a seek',
+    scenario: 'resuming',
+    seedsMax: 200,
+    patches: [
+      { file: ITEM, find: " && hexOf(item, 'h') === (decodeTag(item) ?? NO_TAG)", replace: '' },
     ],
   },
 ];

@@ -54,7 +54,7 @@ export class StoredConsumers {
       'WENT_BACK',
       () => `offset of ${name} from ${before?.next} to ${after.next}`,
     );
-    if (item['t'] !== undefined) this.calls.checkWrite(name, after);
+    if (item['t'] !== undefined) this.calls.checkWrite(name, after, before);
     this.stored.set(name, after);
   }
 

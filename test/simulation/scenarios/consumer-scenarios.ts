@@ -10,7 +10,8 @@ import {
   setOffset,
   someConsumerLimit,
 } from './consume.ts';
-import { maintain, sweep } from './maintain.ts';
+import { maintain, packAnyway, seal, sweep } from './maintain.ts';
+import { commitSelection, readByCursor, resumeOnCopy, seek } from './resume.ts';
 import type { Scenario } from './scenario.ts';
 import { writeUnnamed as unnamed } from './write-unnamed.ts';
 
@@ -52,6 +53,22 @@ export const CONSUMER_SCENARIOS: readonly Scenario[] = [
       { work: forget, clients: 1, rounds: 4 },
       { work: changeConsumerLimitSlowly, clients: 1, rounds: 6 },
       { work: maintain, clients: 3, rounds: 10 },
+    ],
+  },
+  {
+    name: 'resuming',
+    streams: 1,
+    services: 4,
+    pauseMsEnd: 1_500,
+    cast: [
+      { work: unnamed, clients: 2, rounds: 10 },
+      { work: readByCursor, clients: 2, rounds: 3 },
+      { work: resumeOnCopy, clients: 2, rounds: 4 },
+      { work: commitSelection, clients: 3, rounds: 8 },
+      { work: seek, clients: 1, rounds: 6 },
+      { work: seal, clients: 1, rounds: 4 },
+      { work: packAnyway, clients: 1, rounds: 4 },
+      { work: trim, clients: 1, rounds: 1 },
     ],
   },
 ];

@@ -1,6 +1,8 @@
 /** Connects the client library to an in-process API, without a socket. */
+
 import { type Client, type ConnectOptions, connect } from '../../../lib/client/connect.ts';
 import type { Message } from '../../../lib/client/shared/message.ts';
+import { parseCursor } from '../../../lib/wire/cursor.ts';
 import type { Api } from '../api.ts';
 import { createPromptTimer } from './client-timers.ts';
 import { IS_NODE_TRANSPORT, startBridge } from './socket-bridge.ts';
@@ -43,9 +45,17 @@ export function interceptedFetch(
   const pass = fetchOf(api);
   let number = 0;
   return async (input, init) => {
-    const call = `${init?.method ?? 'GET'} ${String(input).replace('http://127.0.0.1:4600', '')}`;
+    const call = `${init?.method ?? 'GET'} ${withOffsets(input).replace('http://127.0.0.1:4600', '')}`;
     return (await intercept(call, number++)) ?? (await pass(input, init));
   };
+}
+
+/** The URL of a request, with each cursor replaced by its offset. */
+export function withOffsets(url: unknown): string {
+  return String(url).replaceAll(
+    /(?<=\b(?:from|commit)=)[^&]+/g,
+    (value) => `${parseCursor(value)?.offset ?? value}`,
+  );
 }
 
 /** Takes the next items without closing the iterator. */

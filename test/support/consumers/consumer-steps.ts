@@ -14,7 +14,7 @@ export async function store(api: Api, name: string, wanted: number | object): To
   return told(await api.call(`PUT ${consumerPath(name)}`, { body }));
 }
 
-export async function ack(api: Api, name: string, through: number): Told {
+export async function ack(api: Api, name: string, through: number | string): Told {
   return told(await api.call(`POST ${consumerPath(name)}/ack`, { body: { through } }));
 }
 

@@ -2,11 +2,12 @@
 
 import * as z from 'zod';
 import type { ConsumerName } from '../../../core/log/ids.ts';
+import { acknowledge } from '../../../services/consumers/commit-offset.ts';
 import type { ConsumerDescription } from '../../../services/consumers/stored-offsets.ts';
 import {
   listConsumers,
   removeConsumer,
-  saveOffset,
+  setOffset,
   showConsumer,
 } from '../../../services/consumers/stored-offsets.ts';
 import { invalid, LogError } from '../../../services/shared/log-error.ts';
@@ -16,11 +17,13 @@ import { requestSource, SOURCE_HEADER } from '../read/source-header.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { offsetValue, timeValue } from '../schemas/log-values.ts';
+import { COMMIT_FORMS } from '../schemas/position-forms.ts';
 import { jsonBody } from '../shared/control-body.ts';
 import { deleteQuery, listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, noContent } from '../shared/route.ts';
 import { warningList } from '../shared/warnings.ts';
+import { parseCommit } from './reading-consumer.schemas.ts';
 
 const LIST = '/v1/streams/:stream/consumers';
 
@@ -107,7 +110,7 @@ export const consumerRoutes: readonly Route[] = [
     tag: 'Consumers',
     summary: 'Store an offset',
     description:
-      'Replaces the stored offset. A lower one is a rewind, which starts a new generation. Send either `next` or `processed`. An offset past the tail gets 400.',
+      'Replaces the stored offset. A lower one is a rewind, which starts a new generation. The next reader may then use another `key` or filter. Send either `next` or `processed`. An offset past the tail gets 400.',
     body: jsonBody(
       () =>
         z.strictObject({
@@ -120,8 +123,8 @@ export const consumerRoutes: readonly Route[] = [
     errors: STREAM_ERRORS,
     example: { body: '{"next":1}' },
     async handle({ components, params: { stream, consumer: name }, body, request }) {
-      const change = { stream, name, kind: 'set', ...wantedOffset(body) } as const;
-      const saved = await saveOffset(components, change);
+      const change = { stream, name, ...wantedOffset(body) };
+      const saved = await setOffset(components, change);
       if (saved.isUnprotectedRewind)
         request.warnings.add('rewind_unprotected', change.input.field, unprotectedRewind(saved));
       return serializeConsumer(saved);
@@ -135,12 +138,16 @@ export const consumerRoutes: readonly Route[] = [
     tag: 'Consumers',
     summary: 'Acknowledge an offset',
     description:
-      'Stores `through` + 1 unless a higher offset is stored, so acknowledgements can be retried or reordered. An offset past the tail gets 400.',
+      'Stores the offset that follows `through`, unless a higher offset is stored, so acknowledgements can be retried or reordered. An offset past the tail gets 400.',
     headers: [SOURCE_HEADER],
     body: jsonBody(
       () =>
         z.strictObject({
-          through: messageValue('The last processed offset.'),
+          through: z.union([z.string(), z.int()]).meta({
+            description:
+              'The `cursor` of the last processed page, or the last processed offset. An offset needs `generation` once the consumer has been rewound, and `Varve-Source-Id` once the stream has been restored.',
+            ...COMMIT_FORMS,
+          }),
           generation: z
             .int()
             .optional()
@@ -153,21 +160,18 @@ export const consumerRoutes: readonly Route[] = [
       },
     ),
     response: json('The updated consumer.', consumer),
-    errors: [...STREAM_ERRORS, 'consumer_rewound', 'stream_recreated'],
+    errors: [
+      ...STREAM_ERRORS,
+      'consumer_rewound',
+      'cursor_required',
+      'selection_mismatch',
+      'stream_recreated',
+    ],
     example: { body: '{"through":0}' },
     async handle({ components, params: { stream, consumer: name }, body, request }) {
-      const { through, generation } = body;
-      const input = { field: 'through', value: through };
-      const change = {
-        stream,
-        name,
-        kind: 'advance',
-        next: through + 1,
-        generation,
-        source: requestSource(request),
-        input,
-      } as const;
-      const saved = await saveOffset(components, change);
+      const stated = { generation: body.generation, source: requestSource(request) };
+      const commit = parseCommit('through', body.through, stated);
+      const saved = await acknowledge(components, { stream, name, commit });
       request.warnings.addAll([rollbackWarning(stream, 'through', saved.rollback)]);
       return serializeConsumer(saved);
     },

@@ -54,7 +54,7 @@ export function groupField() {
 
 /** For a run in a queue, and for a purge (SPEC CF1). */
 export function beforeField(tail: string) {
-  const description = `Spares the messages from this offset on. To spare those that arrive after a count, pass the ${tail} from before it.`;
+  const description = `Spares the messages from this offset on. To spare those that arrive after a count, pass the ${tail} from before it. An offset past the end gets 400.`;
   return neverNull(z.int().min(0).optional().describe(description));
 }
 

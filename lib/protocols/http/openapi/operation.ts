@@ -75,6 +75,7 @@ export interface DescribedResponse {
 export type ResponseHeader =
   | 'ETag'
   | 'ETag?'
+  | 'Varve-Cursor'
   | 'Varve-Next'
   | 'Varve-Source-Id'
   | 'Varve-Stream-Id'
@@ -117,6 +118,9 @@ export const POSITION_ERRORS: readonly ErrorCode[] = [
   'setting_not_supported',
   'stream_recreated',
   'consumer_rewound',
+  'cursor_required',
+  'selection_mismatch',
+  'stream_restored',
   'offset_trimmed',
   'offset_past_tail',
 ];

@@ -46,7 +46,8 @@ export function describeHeaders(schemas: JsonSchemas): { readonly [name: string]
       required: false,
       schema: { type: 'string' },
     },
-    'Varve-Next': always('Pass this as `from` to continue.', OFFSET),
+    'Varve-Cursor': always('Pass this as `from` or `commit` to continue.', { type: 'string' }),
+    'Varve-Next': always('The offset after the response.', OFFSET),
     'Varve-Stream-Id': always('Changes if the stream is recreated.', { type: 'string' }),
     'Varve-Source-Id': always(
       'What the offsets belong to. Changes if the stream is recreated or restored.',

@@ -14,6 +14,7 @@ export type SentEvent = Exclude<FollowEvent, { kind: 'advance' }>;
 export interface EventOrigin {
   readonly sourceId: string;
   readonly generation?: number | undefined;
+  readonly hasTime: boolean;
 }
 
 export function encodeEvent(
@@ -63,7 +64,7 @@ export function encodeDone(
   return `${idLine(progress, origin)}${retry}data: [DONE]\n\n`;
 }
 
-export interface EventPosition extends Progress {
+export interface EventPosition extends Omit<Progress, 'timeMs'> {
   /** Lets a resume notice that the stream was recreated or restored. Absent in ids issued by version 0.1. */
   readonly source?: Source;
   /** Lets a resume notice that its consumer was rewound (SPEC C9). */
@@ -71,17 +72,18 @@ export interface EventPosition extends Progress {
 }
 
 function idLine(
-  { covered, count, bytes }: Progress,
-  { sourceId, generation }: EventOrigin,
+  { covered, count, bytes, timeMs }: Progress,
+  { sourceId, generation, hasTime }: EventOrigin,
 ): string {
-  const suffix = generation === undefined ? '' : `,${generation}`;
-  return `id: ${covered},${count},${bytes},${sourceId}${suffix}\n`;
+  const start = `id: ${covered},${count},${bytes},${sourceId}`;
+  if (hasTime) return `${start},${generation ?? ''},${timeMs}\n`;
+  return generation === undefined ? `${start}\n` : `${start},${generation}\n`;
 }
 
 /** Undefined for a malformed id. */
 export function parseEventId(text: string): EventPosition | undefined {
   const match =
-    /^(-1|[0-9]{1,16}),([0-9]{1,16}),([0-9]{1,16})(?:,([\w-]+)(?:,(-?[0-9]{1,16}))?)?$/.exec(
+    /^(-1|[0-9]{1,16}),([0-9]{1,16}),([0-9]{1,16})(?:,([\w-]+)(?:,(?!$)(-?[0-9]{1,16})?(?:,([0-9]{1,15}))?)?)?$/.exec(
       text.trim(),
     );
   if (match === null) return undefined;
@@ -94,7 +96,7 @@ export function parseEventId(text: string): EventPosition | undefined {
         covered,
         count,
         bytes,
-        ...(source && { source }),
+        ...(source && { source: match[6] ? { ...source, timeMs: Number(match[6]) } : source }),
         ...(match[5] && { generation: Number(match[5]) }),
       }
     : undefined;

@@ -58,7 +58,10 @@ export async function followResponse(
   return {
     status: 200,
     headers: {
-      ...metadataHeaders(request, following.metadata, { format }),
+      ...metadataHeaders(request, following.metadata, {
+        format,
+        selection: start.consumer?.selection,
+      }),
       // Otherwise nginx holds messages back until its buffer is full (SPEC LR26).
       'x-accel-buffering': 'no',
     },
@@ -99,6 +102,8 @@ async function writeEvents(
   const origin: EventOrigin = {
     sourceId: eventSourceIdOf(metadata),
     generation: metadata.generation,
+    // 0.12.0 may serve the same table, and refuses an id with a time. A table's restores are always recorded.
+    hasTime: request.about.store === 'embedded',
   };
   let progress = following.start;
   let isComplete = false;

@@ -20,6 +20,7 @@ import {
   sha256,
 } from '../shared/response.ts';
 import { ByteWriter } from './byte-writer.ts';
+import { endTimeMs, immutableCursor, pageCursor, requestCursor } from './cursors.ts';
 import { writeEventArray } from './event-json.ts';
 import {
   framePieces,
@@ -37,15 +38,26 @@ const MESSAGE_OVERHEAD_BYTES = 96;
 /** Suggested delay for a reader at the tail that is not long polling, or at `until`. */
 const POLL_AFTER_MS = 1_000;
 
-export interface PageResponseOptions {
+interface ImmutablePage {
+  readonly etag: string;
+  readonly cursor: string;
+}
+
+interface MetadataOptions {
+  readonly format: ReadFormat;
+  /** The `selectionHash` of a consumer's read. */
+  readonly selection?: number | undefined;
+  /** Set for an immutable page, which omits changing metadata (SPEC LR6). */
+  readonly immutable?: ImmutablePage | undefined;
+}
+
+export interface PageResponseOptions extends MetadataOptions {
   readonly stream: StreamName;
   readonly format: Exclude<ReadFormat, 'sse'>;
   readonly base64: boolean;
   readonly parsed?: boolean;
   readonly warnings?: readonly Warning[];
   readonly waited: boolean;
-  /** Set for an immutable page, which omits changing metadata (SPEC LR6). */
-  readonly etag?: string;
 }
 
 export function pageResponse(
@@ -53,8 +65,8 @@ export function pageResponse(
   page: MessagePage,
   options: PageResponseOptions,
 ): PlainResponse {
-  const { format, etag } = options;
-  const headers = () => metadataHeaders(request, page, { format, ...(etag && { etag }) });
+  const { format } = options;
+  const headers = () => metadataHeaders(request, page, options);
   if (page.blocks !== undefined) return piecesResponse(page.blocks.flatMap(blockFrame), headers());
   // A streaming Function URL may never finish a 200 that has no body (SPEC LR9).
   const isStreamed =
@@ -131,18 +143,20 @@ function writePage(writer: ByteWriter, page: MessagePage, options: TextPageOptio
   }
 }
 
-function metadataFields(page: MessagePage, { waited, etag, warnings }: PageResponseOptions) {
+function metadataFields(page: MessagePage, options: PageResponseOptions) {
+  const { waited, immutable, selection, warnings } = options;
   const isUntilReached = page.ended === 'until';
   // A loop that stops at an empty page need not sleep before it.
   const isStalled = isUntilReached && page.next === page.resolved.offset;
   return {
     next: page.next,
+    cursor: immutable?.cursor ?? pageCursor(page, selection),
     previous: page.previous,
-    ...(etag === undefined && { first: page.first, tail: page.tail, up_to_date: page.upToDate }),
+    ...(!immutable && { first: page.first, tail: page.tail, up_to_date: page.upToDate }),
     ...(isUntilReached && { until_reached: true }),
     resolved: page.resolved,
     stream_id: page.streamId,
-    ...(etag === undefined && { source_id: sourceIdOf(page) }),
+    ...(!immutable && { source_id: sourceIdOf(page) }),
     generation: page.generation,
     ...(page.gap && { gap: serializeGap(page.gap) }),
     ...(page.clamped && { clamped: true }),
@@ -159,20 +173,21 @@ export function serializeGap(gap: NonNullable<PageMetadata['gap']>) {
 export function metadataHeaders(
   request: RouteRequest,
   metadata: PageMetadata,
-  { format, etag }: { readonly format: ReadFormat; readonly etag?: string },
+  { format, selection, immutable }: MetadataOptions,
 ): ResponseHeaders {
   const warnings = format === 'json' ? undefined : request.warnings.fields?.warnings;
   return responseHeaders(request, {
     'content-type': FORMAT_TYPES[format],
     vary: 'Accept, Accept-Encoding, Authorization, Varve-Source-Id',
+    'varve-cursor': immutable?.cursor ?? pageCursor(metadata, selection),
     'varve-next': String(metadata.next),
     ...(metadata.previous !== undefined && { 'varve-previous': String(metadata.previous) }),
     'varve-stream-id': metadata.streamId,
     'varve-source-id': sourceIdOf(metadata),
     'varve-resolved': asciiJson(metadata.resolved),
-    ...(etag === undefined
+    ...(immutable === undefined
       ? mutableHeaders(metadata)
-      : { etag, 'cache-control': immutableCacheControl(request, metadata) }),
+      : { etag: immutable.etag, 'cache-control': immutableCacheControl(request, metadata) }),
     ...(metadata.gap && { 'varve-gap': JSON.stringify(serializeGap(metadata.gap)) }),
     ...(metadata.generation !== undefined && { 'varve-generation': String(metadata.generation) }),
     ...(metadata.ended === 'until' && { 'varve-until-reached': 'true' }),
@@ -205,28 +220,33 @@ export interface ImmutablePageOptions {
 }
 
 /**
- * The ETag of an immutable page: a GET from an exact offset, ended by its own limits within sealed segments
- * (SPEC LR6).
+ * Undefined unless the page is immutable: a GET from an exact offset or a cursor, ended by its own limits within
+ * sealed segments (SPEC LR6).
  */
-export function immutablePageTag(
+export function immutablePage(
   { raw }: Pick<RouteRequest, 'raw'>,
   parameters: ReadParameters,
   { page, options, filter }: ImmutablePageOptions,
-): string | undefined {
-  const { from, wait, until, follow, consumer } = parameters;
+): ImmutablePage | undefined {
+  const { wait, until, follow, consumer } = parameters;
+  const given = requestCursor(parameters.from);
+  const from = given?.offset ?? parameters.from;
   const isOpenEnded = wait !== undefined || until !== undefined || follow === true;
   const isPlain = !isOpenEnded && consumer === undefined;
   const isCacheable = raw.method !== 'POST' && isPlain && isExactOffset(from, page);
-  const isComplete = page.ended === 'limit' || page.ended === 'bytes';
+  const timeMs = endTimeMs(page);
+  const isComplete = (page.ended === 'limit' || page.ended === 'bytes') && timeMs !== undefined;
   if (!isCacheable || !isComplete || page.gap !== undefined || page.next > page.sealedEnd) {
     return undefined;
   }
   // Built from the inputs, because hashing the body costs as much as reading it.
-  const parts = [page.streamId, String(from), page.next, options.format, VERSION];
+  const parts = [page.streamId, String(from), page.next, timeMs, options.format, VERSION];
   if (options.base64) parts.push('base64');
   if (options.parsed) parts.push('parsed');
   if (filter !== undefined) parts.push(sha256(JSON.stringify(filter)).slice(0, 22));
-  return `"${restoreTag(page, page.next - 1)}${parts.join('-')}"`;
+  const etag = `"${restoreTag(page, page.next - 1)}${parts.join('-')}"`;
+  // The later its time, the less the next request must read to check the cursor.
+  return { etag, cursor: immutableCursor(page, Math.max(timeMs, given?.timeMs ?? 0)) };
 }
 
 /** The response echoes `from`, so only the canonical spelling qualifies. */
@@ -246,6 +266,7 @@ function immutableCacheControl(request: RouteRequest, { streamId }: PageMetadata
 
 /** Otherwise the same request can later mean another stream of that name (SPEC LR27). */
 function namesIncarnation(request: RouteRequest, streamId: string): boolean {
-  const named = new URL(request.raw.url).searchParams.get('if_stream_id');
-  return named === streamId || requestSource(request)?.streamId === streamId;
+  const { searchParams } = new URL(request.raw.url);
+  const source = requestCursor(searchParams.get('from'))?.source ?? requestSource(request);
+  return searchParams.get('if_stream_id') === streamId || source?.streamId === streamId;
 }

@@ -58,7 +58,12 @@ export const messagePage = lazy(() =>
   z
     .object({
       messages: z.array(message()),
-      next: offsetValue('Pass this as `from` to continue.'),
+      cursor: z
+        .string()
+        .describe(
+          'An opaque value to pass as `from` or `commit` to continue. Unlike `next`, it reveals a restore, a recreated stream or a rewind.',
+        ),
+      next: offsetValue('The offset after the page.'),
       previous: offsetValue(
         'With `newest`: pass this as `before` for older messages. Absent on the oldest page.',
       ).optional(),
@@ -74,7 +79,9 @@ export const messagePage = lazy(() =>
       generation: z
         .int()
         .optional()
-        .describe('For a read from a consumer’s stored offset: pass this with `commit`.'),
+        .describe(
+          'For a read from a consumer’s stored offset: pass this with a plain offset in `commit`.',
+        ),
       poll_after_ms: z.int().min(0).describe('Suggested delay before the next request.'),
     })
     .meta({ id: 'MessagePage', description: 'A page of messages and the stream’s state.' }),
@@ -123,6 +130,7 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
     description:
       'Messages in the format selected by `as` or `Accept`. The headers describe the stream at the start of the response.',
     headers: [
+      'Varve-Cursor',
       'Varve-Next',
       'Varve-Stream-Id',
       'Varve-Source-Id',
@@ -149,6 +157,7 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
     description:
       'An empty `ndjson` or `text` page, or a `text` follow that ended without messages, behind a streaming Function URL. Has the same `Varve-` headers as a 200.',
     headers: [
+      'Varve-Cursor',
       'Varve-Next',
       'Varve-Stream-Id',
       'Varve-Source-Id',

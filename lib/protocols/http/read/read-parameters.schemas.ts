@@ -10,16 +10,21 @@ import {
 import type { Position } from '../../../core/log/position.ts';
 import { parsePosition } from '../../../core/log/position-syntax.ts';
 import { farFuture, outsideWarning, trimmedWarning } from '../../../core/log/position-warnings.ts';
-import { EARLIEST_INTEGER_MS, parseInstant } from '../../../core/values/instant.ts';
+import { parseInstant } from '../../../core/values/instant.ts';
 import type { PageMetadata, ReadRequest } from '../../../services/read/read-messages.ts';
 import { invalid, LogError, refuse } from '../../../services/shared/log-error.ts';
-import { CONSUMER_PARAMETERS, readingConsumer } from '../consumers/reading-consumer.schemas.ts';
+import {
+  CONSUMER_PARAMETERS,
+  type ReadContext,
+  readingConsumer,
+} from '../consumers/reading-consumer.schemas.ts';
 import { FILTER_FORMS, FILTER_TEXT_FORMS, MATCH_FORM } from '../schemas/filter-forms.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { bodyFormField } from '../schemas/message.ts';
 import { FROM_FORMS, INSTANT_FORMS } from '../schemas/position-forms.ts';
 import { waitField, waitMs } from '../schemas/wait.ts';
 import type { Warnings } from '../shared/warnings.ts';
+import { requestCursor } from './cursors.ts';
 import { READ_FORMATS } from './read-format.ts';
 
 const START = {
@@ -28,13 +33,13 @@ const START = {
     .optional()
     .meta({
       description:
-        'The start position: `first`, `last` (the latest chunk), `next`, an offset such as `120`, `-100` for the newest hundred, `ts:2026-11-29T10:00:00Z`, or `1h` ago. If omitted: `stored` with a `consumer`, otherwise `first`.',
+        'The start position: the `cursor` of a page, `first`, `last` (the latest chunk), `next`, an offset such as `120`, `-100` for the newest hundred, `ts:2026-11-29T10:00:00Z`, or `1h` ago. If omitted: `stored` with a `consumer`, otherwise `first`.',
       ...FROM_FORMS,
       examples: ['first', -100, 'ts:2026-11-29T10:00:00Z', '1h'],
     }),
   on_gap: z.enum(['continue', 'error']).optional().meta({
-    description: 'Reports dropped messages as a `gap`, or as 410 `offset_trimmed`.',
-    default: 'continue',
+    description:
+      'Reports dropped messages as a `gap`, or as 410 `offset_trimmed`. If omitted: `error` with a cursor, otherwise `continue`.',
   }),
   on_future: z.enum(['clamp', 'error']).optional().meta({
     description:
@@ -44,7 +49,9 @@ const START = {
   if_stream_id: z
     .string()
     .optional()
-    .describe('Returns 409 `stream_recreated` if the stream has a different id.'),
+    .describe(
+      'Returns 409 `stream_recreated` if the stream has a different id. A cursor implies it.',
+    ),
   ...CONSUMER_PARAMETERS,
 };
 
@@ -153,13 +160,15 @@ export const keyReadBodySchema = lazy(() =>
 export type StartParameters = z.output<typeof startSchema>;
 export type ReadParameters = Omit<z.output<typeof readSchema>, 'filter'>;
 
-export function startRequest(parameters: StartParameters) {
-  const { from, on_gap, on_future, if_stream_id } = parameters;
-  const consumer = readingConsumer(parameters);
+export function startRequest(parameters: StartParameters, context: ReadContext) {
+  const { from, commit, on_gap, on_future, if_stream_id } = parameters;
+  const consumer = readingConsumer(parameters, context);
+  const cursor = requestCursor(from);
   return {
-    ...position(from, consumer === undefined ? 'first' : 'stored'),
+    ...position(cursor?.offset ?? from, consumer === undefined ? 'first' : 'stored'),
     ...(consumer && { consumer }),
-    onGap: on_gap ?? 'continue',
+    source: cursor?.source ?? context.source,
+    onGap: on_gap ?? ((cursor ?? requestCursor(commit)) ? 'error' : 'continue'),
     onFuture: on_future ?? 'clamp',
     refusesTimeAsOffset: true,
     ...(if_stream_id !== undefined && { ifStreamId: if_stream_id }),
@@ -184,11 +193,8 @@ function position(
 export function readBounds(
   parameters: ReadParameters,
 ): Pick<ReadRequest, 'limit' | 'bytesMax' | 'untilMs' | 'before' | 'waitMs'> {
-  const { before } = parameters;
-  if (before !== undefined && before >= EARLIEST_INTEGER_MS)
-    throw invalid('before', `before takes an offset, and ${before} looks like a time; use until`);
   return {
-    before,
+    before: parameters.before,
     limit: parameters.newest ?? parameters.limit ?? READ_LIMIT_DEFAULT,
     bytesMax: parameters.max_bytes ?? READ_BYTES_DEFAULT,
     waitMs: waitMs(parameters.wait),
@@ -202,7 +208,7 @@ export function rejectConflicts(parameters: ReadParameters, isLive: boolean): vo
   if (bound !== undefined && isLive)
     throw invalid(
       bound,
-      `${bound} does not apply to a live read; read pages, then follow from their next`,
+      `${bound} does not apply to a live read; read pages, then follow from their cursor`,
     );
   const other = (['limit', 'wait', 'consumer'] as const).find(
     (name) => parameters[name] !== undefined,
@@ -230,7 +236,8 @@ export function checkStart(
   { from }: StartParameters,
   { resolved, gap, isCommitIgnored, ...start }: CheckedStart,
 ): void {
-  const isDefault = String(from) !== resolved.from && resolved.from !== 'stored';
+  const isDefault =
+    String(requestCursor(from)?.offset ?? from) !== resolved.from && resolved.from !== 'stored';
   const field = isDefault ? 'from_default' : 'from';
   const parsed = parsePosition(resolved.from);
   if (parsed.kind === 'ok') warnings.addAll([outsideWarning(field, parsed.position, start)]);

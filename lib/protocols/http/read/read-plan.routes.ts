@@ -1,8 +1,10 @@
 /** Read plans: presigned URLs that let a reader fetch objects directly from the store. */
 
 import * as z from 'zod';
+import { selectionHash } from '../../../core/consumers/selection.ts';
 import { authorizeView } from '../../../services/access/authorize.ts';
 import { planRead } from '../../../services/read/plan-read.ts';
+import { rollbackWarning } from '../../../services/streams/missed-restore.ts';
 import { POSITION_ERRORS, STREAM_ERRORS } from '../openapi/operation.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { offsetValue, timeValue } from '../schemas/log-values.ts';
@@ -11,6 +13,7 @@ import { defineRoute, json } from '../shared/route.ts';
 import { startFields } from './page.schemas.ts';
 import { serializeGap } from './page-response.ts';
 import { checkStart, startRequest, startSchema } from './read-parameters.schemas.ts';
+import { requestSource, SOURCE_HEADER } from './source-header.ts';
 
 const MIB = 1024 * 1024;
 const PLAN_BYTES_DEFAULT = 64 * MIB;
@@ -61,19 +64,24 @@ export const readPlanRoute = defineRoute({
   summary: 'Get presigned URLs for a direct read',
   description:
     'Returns URLs of the objects that hold the messages from a position on, so bulk readers bypass the service. The objects are unfiltered: they can contain trimmed messages and `BCC` headers. A store without object URLs returns 404 `not_supported`. A `view` scope without a key also allows this.',
+  headers: [SOURCE_HEADER],
   body: jsonBody(() => planSchema, { optional: true, example: { from: 'first' } }),
   response: json('The objects.', readPlan),
   errors: [...STREAM_ERRORS, ...POSITION_ERRORS, 'not_supported'],
   example: { body: '{"from":"first"}' },
   async handle({ principal, components, request, params: { stream }, body }) {
     authorizeView(principal, stream, body);
-    const { gap, streamId, objects, expiresMs, timeOutside, isCommitIgnored, ...rest } =
+    const { gap, streamId, objects, expiresMs, timeOutside, isCommitIgnored, rollback, ...rest } =
       await planRead(components, {
         stream,
         principal,
-        ...startRequest(body),
+        ...startRequest(body, {
+          source: requestSource(request),
+          selection: selectionHash(undefined),
+        }),
         bytesMax: body.max_bytes ?? PLAN_BYTES_DEFAULT,
       });
+    request.warnings.addAll([rollbackWarning(stream, 'from', rollback)]);
     checkStart(request.warnings, body, {
       ...rest,
       timeOutside,

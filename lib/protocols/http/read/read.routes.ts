@@ -2,6 +2,7 @@
 
 import type * as z from 'zod';
 import { permitsView } from '../../../core/access/permission.ts';
+import { selectionHash } from '../../../core/consumers/selection.ts';
 import type { MessageFilter } from '../../../core/filter/filter.ts';
 import type { AcceptedFilter, RawFilter } from '../../../core/filter/parse-filter.ts';
 import { parseFilter, parseMatch } from '../../../core/filter/parse-filter.ts';
@@ -36,13 +37,14 @@ import { validate } from '../shared/query.ts';
 import type { Ingress, RouteRequest } from '../shared/request.ts';
 import { matchesEtag, notModifiedResponse, type PlainResponse } from '../shared/response.ts';
 import { defineRoute, json, type Route, rawResponse } from '../shared/route.ts';
+import { requestCursor } from './cursors.ts';
 import { fitPage } from './fitted-page.ts';
 import { followResponse } from './follow.ts';
 import { bodyEncoding } from './message-json.ts';
 import { READ_RESPONSES, resolvedOffset } from './page.schemas.ts';
 import { blockLimit, boundedWait, LARGE_PAGE_BYTES, pageBytesMax } from './page-limits.ts';
 import {
-  immutablePageTag,
+  immutablePage,
   metadataHeaders,
   type PageResponseOptions,
   pageResponse,
@@ -70,13 +72,7 @@ const LAST_EVENT_ID: RequestHeader = {
   example: '119,120,3840',
 };
 
-const errors = [
-  ...STREAM_ERRORS,
-  ...POSITION_ERRORS,
-  'stream_restored',
-  'invalid_filter',
-  'not_acceptable',
-] as const;
+const errors = [...STREAM_ERRORS, ...POSITION_ERRORS, 'invalid_filter', 'not_acceptable'] as const;
 
 export const readRoutes: readonly Route[] = [
   defineRoute({
@@ -88,7 +84,7 @@ export const readRoutes: readonly Route[] = [
     tag: 'Read',
     summary: 'Read messages',
     description:
-      'Returns a page of messages; pass its `next` as `from` to continue. `wait` long-polls for the first message. `as=sse` follows the stream as server-sent events, and `follow=true` follows it as lines. To page backwards, use `newest`, and pass each page’s `previous` as `before`.\n\nIf requested messages are no longer retained, the response reports a `gap`.\n\nA read with a `filter` scans about 32 MiB at most, so a page can be empty while `up_to_date` is false. Continue from `next`.\n\nA page within sealed segments that was ended by `limit` or `max_bytes` is immutable. It has an `ETag`, and omits `first`, `tail` and `up_to_date`. It can be cached indefinitely if the request has `if_stream_id` or `Varve-Source-Id`, and must otherwise be revalidated.\n\nWith `Accept: application/vnd.varve.messages; blocks=zstd`, packed history is sent in its stored, compressed form. The first block can start before the requested position, and `max_bytes` defaults to 4 MiB.\n\nA `view` scope also allows a read without `consumer`. If the scope has a key, `key` must be that key.',
+      'Returns a page of messages; pass its `cursor` as `from` to continue. `wait` long-polls for the first message. `as=sse` follows the stream as server-sent events, and `follow=true` follows it as lines. To page backwards, use `newest`, and pass each page’s `previous` as `before`.\n\nIf requested messages are no longer retained, the response reports a `gap`.\n\nA read with a `filter` scans about 32 MiB at most, so a page can be empty while `up_to_date` is false. Continue from its `cursor`.\n\nA page within sealed segments that was ended by `limit` or `max_bytes` is immutable. It has an `ETag`, and omits `first`, `tail` and `up_to_date`. It can be cached indefinitely if the request has a cursor, `if_stream_id` or `Varve-Source-Id`, and must otherwise be revalidated.\n\nWith `Accept: application/vnd.varve.messages; blocks=zstd`, packed history is sent in its stored, compressed form. The first block can start before the requested position, and `max_bytes` defaults to 4 MiB.\n\nA `view` scope also allows a read without `consumer`. If the scope has a key, `key` must be that key.',
     query: () => readSchema,
     headers: [LAST_EVENT_ID, SOURCE_HEADER],
     response: rawResponse({ ...READ_RESPONSES, 304: NOT_MODIFIED }),
@@ -128,18 +124,16 @@ export const readRoutes: readonly Route[] = [
     description:
       'Returns the offset at which a read would start, without reading messages. A `view` scope without a key also allows this.',
     query: () => startSchema,
+    headers: [SOURCE_HEADER],
     response: json('The resolved position.', resolvedOffset),
     errors: [...STREAM_ERRORS, ...POSITION_ERRORS],
     example: { query: 'from=1h' },
     async handle({ components, request, params: { stream }, query }) {
       authorizeView(request.principal, stream, query);
-      const { gap, streamId, timeOutside, isCommitIgnored, ...rest } = await resolveOffset(
-        components,
-        {
-          stream,
-          ...startRequest(query),
-        },
-      );
+      const start = { stream, ...startRequest(query, { source: requestSource(request) }) };
+      const { gap, streamId, timeOutside, isCommitIgnored, rollback, ...rest } =
+        await resolveOffset(components, start);
+      request.warnings.addAll([rollbackWarning(stream, 'from', rollback)]);
       checkStart(request.warnings, query, {
         ...rest,
         timeOutside,
@@ -261,13 +255,13 @@ async function read(
   // A round of scanning costs as much as a large page.
   const takeTurn = () => request.turns.pages.take();
   const filtering = filter && { filter, takeTurn };
+  const format = parameters.as ?? negotiateFormat(request.raw.headers.get('accept'));
+  const selection = consumerSelection(parameters, { filter, format });
   const start = {
     stream,
-    ...startRequest(parameters),
-    source: requestSource(request),
+    ...startRequest(parameters, { source: requestSource(request), selection }),
     ...(filtering && { filtering }),
   };
-  const format = parameters.as ?? negotiateFormat(request.raw.headers.get('accept'));
   rejectFollow(format, parameters);
   const bounds = boundedWait(request, readBounds(parameters));
   const isLive = format === 'sse' || parameters.follow === true;
@@ -296,6 +290,7 @@ async function read(
     const rendered = {
       stream,
       format,
+      selection,
       ...bodyEncoding(parameters.body),
       waited: usefulWaitMs(bounds, request.components.clock.nowMs()) > 0,
       ...warnings.fields,
@@ -304,15 +299,25 @@ async function read(
     const bytes = bufferedBytes(page);
     request.unsent.add(bytes);
     if (!wantsMore && bytes > LARGE_PAGE_BYTES) await request.turns.pages.take();
-    const etag = immutablePageTag(request, parameters, { page, options, filter });
-    return respond(
-      request,
-      page,
-      etag === undefined || !isCacheable ? options : { ...options, etag },
-    );
+    const immutable = isCacheable
+      ? immutablePage(request, parameters, { page, options, filter })
+      : undefined;
+    return respond(request, page, { ...options, immutable });
   } finally {
     lifetime.end();
   }
+}
+
+/** Undefined without a consumer. */
+function consumerSelection(
+  { consumer, commit, limit }: ReadParameters,
+  { filter, format }: { readonly filter: MessageFilter | undefined; readonly format: ReadFormat },
+): number | undefined {
+  if (consumer === undefined) return undefined;
+  // The client of 0.12.0 leaves out its key and filter in the last commit of `consume()`.
+  const isNumber = commit !== undefined && requestCursor(commit) === undefined;
+  const isLastCommit = isNumber && limit === 1 && format === 'binary' && filter === undefined;
+  return isLastCommit ? undefined : selectionHash(filter);
 }
 
 function respond(
@@ -320,9 +325,9 @@ function respond(
   page: MessagePage,
   options: PageResponseOptions,
 ): PlainResponse {
-  const { format, etag } = options;
-  if (etag !== undefined && matchesEtag(request, etag)) {
-    return notModifiedResponse(metadataHeaders(request, page, { format, etag }));
+  const { format, immutable } = options;
+  if (immutable !== undefined && matchesEtag(request, immutable.etag)) {
+    return notModifiedResponse(metadataHeaders(request, page, options));
   }
   if (request.raw.method !== 'HEAD') request.metrics.read(format, page.blocks ?? page.chunks);
   return pageResponse(request, page, options);

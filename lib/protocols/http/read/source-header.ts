@@ -7,7 +7,7 @@ import type { RouteRequest } from '../shared/request.ts';
 export const SOURCE_HEADER: RequestHeader = {
   name: 'Varve-Source-Id',
   description:
-    'The `source_id` that came with the offset in this request. If the stream was restored since, an offset past the restore point is taken back to it, with the warning `stream_restored`.',
+    'The `source_id` that came with a plain offset in this request. A cursor includes it. If the stream was restored since, an offset past the restore point is taken back to it, with the warning `stream_restored`.',
   example: '0123456789abcdef0123456789abcdef',
 };
 

@@ -2,6 +2,7 @@
  * JSON Schema fragments that document positions, times and durations. The core parsers accept a superset (more
  * digits, February 29); tests keep the two in sync.
  */
+import { CURSOR_PATTERN } from '../../../wire/cursor.ts';
 
 const UP_TO_15_DIGITS = '[0-9]{1,15}';
 /** From 2001 to 2286; the other integers are described as numbers. */
@@ -44,11 +45,31 @@ export const POSITION_FORMS = {
   ],
 } as const;
 
-/** Adds a consumer's stored offset (SPEC O10). */
+const CURSOR_FORM = {
+  type: 'string',
+  pattern: CURSOR_PATTERN,
+  description: 'The `cursor` of a page.',
+} as const;
+
+/** The progress of a consumer (SPEC C4). */
+export const COMMIT_FORMS = {
+  anyOf: [
+    CURSOR_FORM,
+    {
+      type: 'integer',
+      minimum: 0,
+      maximum: Number.MAX_SAFE_INTEGER - 1,
+      description: 'An offset.',
+    },
+  ],
+} as const;
+
+/** Adds a consumer's stored offset, and a cursor (SPEC O10, O27). */
 export const FROM_FORMS = {
   anyOf: [
     ...POSITION_FORMS.anyOf,
     { enum: ['stored'], description: 'The stored offset of `consumer`.' },
+    CURSOR_FORM,
   ],
 } as const;
 

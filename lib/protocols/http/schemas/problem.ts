@@ -1,5 +1,6 @@
 /** The schema of error responses (RFC 9457). */
 import * as z from 'zod';
+import { warningList } from '../shared/warnings.ts';
 import { lazy } from './lazy.ts';
 
 const value = () => z.union([z.int(), z.string(), z.boolean(), z.null()]).optional();
@@ -88,6 +89,9 @@ function publishFields() {
 
 function adviceFields() {
   return {
+    warnings: warningList().describe(
+      'With `offset_trimmed`: `stream_restored`, if that led to the gap.',
+    ),
     hint: z
       .string()
       .optional()

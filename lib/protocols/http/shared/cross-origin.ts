@@ -19,6 +19,7 @@ export const EXPOSED_HEADERS: readonly string[] = [
   'Traceparent',
   'Varve-Ahead',
   'Varve-Clamped',
+  'Varve-Cursor',
   'Varve-First',
   'Varve-Gap',
   'Varve-Generation',

@@ -52,7 +52,8 @@ function decode(text: string, name: string): string {
 function readText(name: string, text: string, field: z.ZodType): unknown {
   const type = field instanceof z.ZodOptional ? field.unwrap() : field;
   if (type instanceof z.ZodBoolean && /^(?:true|false)$/i.test(text)) return /^t/i.test(text);
-  if (!(type instanceof z.ZodNumber)) return text;
+  // A commit is an offset unless it is a cursor.
+  if (!(type instanceof z.ZodNumber) && name !== 'commit') return text;
   if (text === '') return null;
   const number = exactNumber(text);
   if (!Number.isNaN(number)) return number;

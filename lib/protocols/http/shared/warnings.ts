@@ -65,7 +65,7 @@ export class Warnings {
     this.add(
       'commit_ignored',
       'generation',
-      `the commit was not stored, because the consumer was rewound after this generation; reading continues at offset ${start}. With each commit, send the generation of the page that it refers to`,
+      `the commit was not stored, because the consumer was rewound after this generation; reading continues at offset ${start}. Commit the cursor of each page`,
     );
   }
 

@@ -20,14 +20,20 @@ export interface OffsetItem {
   readonly tag: string | undefined;
 }
 
-/** The attributes as paths in an expression. The last three exist since layout 9. */
+/** The attributes as paths in an expression. `t`, `g` and `u` exist since layout 9. */
 const CONSUMER = {
   next: '#o',
   writtenMs: '#m',
   tag: '#t',
   generation: '#g',
   hasUnfencedReader: '#u',
+  selection: '#f',
+  /** The selection applies only while this is the item's tag, so every `set` ends it, also one by 0.12.0. */
+  selectionTag: '#h',
 } as const;
+
+/** The `selectionTag` of an item without a tag. */
+const NO_TAG = '00';
 
 type OffsetUpdate = Omit<UpdateRequest, 'key'>;
 
@@ -47,15 +53,21 @@ export function encodeConsumer(
       g: numberValue(stored.generation),
       u: numberValue(Number(stored.hasUnfencedReader)),
     }),
+    ...(stored.selection !== undefined && {
+      f: numberValue(stored.selection),
+      h: hexValue(tag ?? NO_TAG),
+    }),
   };
 }
 
 export function decodeStored(item: Item): StoredOffset {
+  const hasSelection = item['h'] !== undefined && hexOf(item, 'h') === (decodeTag(item) ?? NO_TAG);
   return {
     next: offset(numberOf(item, 'o')),
     writtenMs: numberOf(item, 'm'),
     generation: item['g'] === undefined ? 0 : numberOf(item, 'g'),
     hasUnfencedReader: item['u'] === undefined || numberOf(item, 'u') === 1,
+    ...(hasSelection && { selection: numberOf(item, 'f') }),
   };
 }
 
@@ -87,7 +99,7 @@ export function offsetUpdate(
   newTag: string,
 ): OffsetUpdate {
   const { generation, hasUnfencedReader } = changedOffset(expected.stored, change);
-  const { set, condition, values } = moveOffset(change, expected);
+  const { set, condition, values } = withSelection(moveOffset(change, expected), change, expected);
   if (change.kind === 'set') {
     set.push(`${CONSUMER.tag} = :newTag`, `${CONSUMER.generation} = :generation`);
     values[':newTag'] = hexValue(newTag);
@@ -100,11 +112,34 @@ export function offsetUpdate(
   return { update: `SET ${set.join(', ')}`, ...underTag(expected.tag, condition, values) };
 }
 
+interface Clauses {
+  readonly set: string[];
+  readonly condition: string;
+  readonly values: Record<string, Attribute>;
+}
+
+/** Also stores a commit's selection, unless the item has another (SPEC C15). */
+function withSelection(
+  clauses: Clauses,
+  { kind, selection }: OffsetChange,
+  { tag = NO_TAG }: OffsetItem,
+): Clauses {
+  if (kind === 'set' || selection === undefined) return clauses;
+  const isSame = `${CONSUMER.selection} = :selection`;
+  const hasNone = `attribute_not_exists(${CONSUMER.selectionTag}) OR ${CONSUMER.selectionTag} <> :selectionTag`;
+  return {
+    set: [...clauses.set, isSame, `${CONSUMER.selectionTag} = :selectionTag`],
+    condition: `${clauses.condition} AND (${isSame} OR ${hasNone})`,
+    values: {
+      ...clauses.values,
+      ':selection': numberValue(selection),
+      ':selectionTag': hexValue(tag),
+    },
+  };
+}
+
 /** Stores the offset, if that moves it in the expected direction. */
-function moveOffset(
-  change: OffsetChange,
-  expected: OffsetItem,
-): { set: string[]; condition: string; values: Record<string, Attribute> } {
+function moveOffset(change: OffsetChange, expected: OffsetItem): Clauses {
   const set = [`${CONSUMER.next} = :next`, `${CONSUMER.writtenMs} = :now`];
   const values = { ':next': numberValue(change.next), ':now': numberValue(change.nowMs) };
   if (change.kind === 'set') {

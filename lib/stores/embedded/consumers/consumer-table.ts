@@ -46,9 +46,9 @@ export class ConsumerRows {
   readonly #dropCount: StatementSync;
 
   constructor(database: DatabaseSync) {
-    this.#insert = database.prepare('INSERT INTO consumer VALUES (?, ?, ?, ?, ?, ?, NULL)');
+    this.#insert = database.prepare('INSERT INTO consumer VALUES (?, ?, ?, ?, ?, ?, ?)');
     this.#update = database.prepare(
-      'UPDATE consumer SET next = ?, written_ms = ?, generation = ?, unfenced = ? WHERE stream = ? AND name = ?',
+      'UPDATE consumer SET next = ?, written_ms = ?, generation = ?, unfenced = ?, selection = ? WHERE stream = ? AND name = ?',
     );
     this.#delete = database.prepare('DELETE FROM consumer WHERE stream = ? AND name = ?');
     this.#deleteOldest = database.prepare(
@@ -102,8 +102,9 @@ export class ConsumerRows {
   }
 }
 
-function columnsOf({ next, writtenMs, generation, hasUnfencedReader }: StoredOffset): number[] {
-  return [next, writtenMs, generation, Number(hasUnfencedReader)];
+function columnsOf(stored: StoredOffset): (number | null)[] {
+  const { next, writtenMs, generation, hasUnfencedReader, selection = null } = stored;
+  return [next, writtenMs, generation, Number(hasUnfencedReader), selection];
 }
 
 function decodeStored(row: Row): StoredOffset {
@@ -112,6 +113,7 @@ function decodeStored(row: Row): StoredOffset {
     writtenMs: integerOf(row, 'written_ms'),
     generation: integerOf(row, 'generation'),
     hasUnfencedReader: integerOf(row, 'unfenced') === 1,
+    ...(row['selection'] !== null && { selection: integerOf(row, 'selection') }),
   };
 }
 

@@ -58,8 +58,9 @@ func main() {
 	expectTexts(read(&ReadMessagesParams{From: &from, Wait: &wait, Until: &until}), "b")
 	expectTexts(succeeded(client.ReadMessagesByBodyWithResponse(ctx, "s", nil, ReadMessagesByBodyJSONRequestBody{})).JSON200, "ab")
 	page := read(&ReadMessagesParams{Consumer: pointer("audit"), Limit: pointer(1)})
-	commit := ReadMessagesParams{Consumer: pointer("audit"), Commit: &page.Next, Generation: page.Generation, VarveSourceId: page.SourceId}
-	expectTexts(read(&commit), "b")
+	var commit ReadMessagesParamsCommit
+	check(commit.FromReadMessagesParamsCommit0(page.Cursor))
+	expectTexts(read(&ReadMessagesParams{Consumer: pointer("audit"), Commit: &commit}), "b")
 
 	received := succeeded(client.ReceiveWithResponse(ctx, "s", "g", nil, ReceiveRequest{})).JSON200
 	succeeded(client.AcknowledgeClaimWithResponse(ctx, "s", "g", nil, AcknowledgeClaimJSONRequestBody{Claim: *received.Claim}))

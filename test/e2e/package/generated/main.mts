@@ -39,8 +39,7 @@ const following = pageOf(
   await client.GET('/v1/streams/{stream}/messages', {
     params: {
       ...stream,
-      query: { consumer: 'audit', commit: page.next, generation: page.generation },
-      header: { 'Varve-Source-Id': page.source_id },
+      query: { consumer: 'audit', commit: page.cursor },
     },
   }),
 );

@@ -40,8 +40,7 @@ assert len(call(publish_messages, "s", body=later).held) == 1
 assert texts(call(read_messages, "s", from_=1, wait=1)) == ["b"]
 assert texts(send(read_messages_by_body, "s")) == ["a", "b"]
 page = call(read_messages, "s", consumer="audit", limit=1)
-position = {"commit": page.next_, "generation": page.generation, "varve_source_id": page.source_id}
-assert texts(call(read_messages, "s", consumer="audit", **position)) == ["b"]
+assert texts(call(read_messages, "s", consumer="audit", commit=page.cursor)) == ["b"]
 assert send(store_offset, "s", "other", processed=0).next_ == 1
 
 received = send(receive, "s", "g")
