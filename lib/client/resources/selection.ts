@@ -49,7 +49,7 @@ function checkKey(key: unknown): void {
 }
 
 export interface Bounded {
-  /** Spares the messages from this offset on, such as those that arrived after a count. */
+  /** Spares the messages from this offset on, such as those that arrived after a count. It is never a time, and is refused if it is past the end. */
   readonly before?: number;
 }
 

@@ -21,6 +21,7 @@ import { lowestRowStart } from '../groups/cold-rows.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
 import { MessageSearch, type Selection } from '../groups/message-search.ts';
 import { ROWS_PER_PAGE, rowPages } from '../groups/open-rows.ts';
+import { endBefore } from '../shared/check-offsets.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { afterWrite } from '../shared/log-error.ts';
 import { inspectQueue } from './enforce-queue.ts';
@@ -85,7 +86,7 @@ class QueueSearch {
     let cursor = this.#request.cursor ?? {
       rowsFrom: lowestRowStart(loaded.state, first),
       from: first,
-      end: Math.min(view.next, this.#request.before ?? view.next),
+      end: endBefore(this.#request.before, view.next),
     };
     while (cursor.from < cursor.end) {
       const window = await this.#windowAt(cursor, options.onMatch);

@@ -2,6 +2,7 @@
 import { type Offset, offset, type StreamId, type StreamName } from '../../core/log/ids.ts';
 import type { SegmentEntry } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
+import { refuseTimes } from '../shared/check-offsets.ts';
 import { loadStream } from '../streams/load-stream.ts';
 
 export interface SegmentPage {
@@ -16,7 +17,8 @@ export async function listSegments(
   stream: StreamName,
   { from, limit }: { readonly from: number; readonly limit: number },
 ): Promise<SegmentPage> {
-  const { streamId, first } = await loadStream(components, stream);
+  const { streamId, first, next: end } = await loadStream(components, stream);
+  refuseTimes({ from }, end);
   // Fetch one extra segment to find the start of the next page.
   const query = { streamId, from: offset(Math.max(from, first)), limit: limit + 1 };
   const found = await components.log.segments(query);

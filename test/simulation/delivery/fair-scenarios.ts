@@ -56,7 +56,7 @@ async function discard(stage: DeliveryStage): Promise<void> {
   const offsets = [0, 1, 2].map(() => stage.chance.below(ledger.source.log.next + 1));
   await stage.call(async (instance) => {
     ledger.removable += offsets.length;
-    const count = await discardFromQueue(instance, reference.stream, runsOf(offsets));
+    const count = await discardFromQueue(instance, reference.stream, { runs: runsOf(offsets) });
     ledger.removable -= offsets.length - count;
   });
 }

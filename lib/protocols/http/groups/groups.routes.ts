@@ -12,6 +12,7 @@ import { formatDuration } from '../../../core/values/duration.ts';
 import type { StreamEntry } from '../../../ports/catalog.ts';
 import type { GroupEntry } from '../../../ports/groups.ts';
 import type { ListQuery } from '../../../ports/log-store.ts';
+import type { Components } from '../../../services/components.ts';
 import type {
   ChangedGroup,
   DeclaredGroup,
@@ -30,6 +31,7 @@ import {
   isUnmatchable,
   requireMatchable,
 } from '../../../services/shared/check-filter.ts';
+import { checkOffsets } from '../../../services/shared/check-offsets.ts';
 import type { LogError } from '../../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
 import { SETTING_ERRORS } from '../openapi/operation.ts';
@@ -57,6 +59,7 @@ import {
   retryResult,
   serializeRetried,
 } from './retry.schemas.ts';
+import type { SelectorFields } from './selection.schemas.ts';
 import { type DeadFields, deadRunOf, KEYED_RUN, serializeDeadRun } from './selection.schemas.ts';
 
 export interface GroupTarget<Reference>
@@ -283,6 +286,7 @@ export function deliveryRoutes<Reference, Query extends z.ZodObject>(
       async handle({ principal, components, params, body }) {
         const retry = retryRequestOf(body, principal, params.stream ?? params.super_stream);
         const groups = await target.partitions(components, target.reference(params));
+        await checkSelected(components, groups, body);
         return serializeRetried(await retryWaiting(components, groups, retry), body);
       },
     }),
@@ -342,6 +346,7 @@ function deadMessageRoutes<Reference, Query extends z.ZodObject>(
       async handle({ components, params, body, request }) {
         const run = deadRunOf(body, components.clock.nowMs());
         const groups = await target.partitions(components, target.reference(params));
+        await checkSelected(components, groups, body);
         const result = await redrivePartitions(components, groups, run);
         if (result.isOutOfOrder) request.warnings.addLateRedrive();
         return { redriven: result.count, ...serializeDeadRun(body, run, result.cursor) };
@@ -362,11 +367,20 @@ function deadMessageRoutes<Reference, Query extends z.ZodObject>(
       async handle({ components, params, body }) {
         const run = { ...deadRunOf(body, components.clock.nowMs()), discards: true };
         const groups = await target.partitions(components, target.reference(params));
+        await checkSelected(components, groups, body);
         const result = await redrivePartitions(components, groups, run);
         return { discarded: result.count, ...serializeDeadRun(body, run, result.cursor) };
       },
     }),
   ];
+}
+
+async function checkSelected(
+  components: Components,
+  groups: readonly GroupReference[],
+  { offsets }: SelectorFields,
+): Promise<void> {
+  for (const { stream } of groups) await checkOffsets(components, stream, { offsets });
 }
 
 function checkRetries(warnings: Warnings, { settings, outlastsMs }: DeclaredGroup): void {

@@ -15,6 +15,7 @@ import { seekGroup } from '../../../services/groups/seek-group.ts';
 import { extendClaim, settleClaim } from '../../../services/groups/settle-claim.ts';
 import { loadStreamEntry } from '../../../services/removals/plan-changes.ts';
 import { checkGroupFilter } from '../../../services/shared/check-filter.ts';
+import { checkOffsets } from '../../../services/shared/check-offsets.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
 import { serializePushWithKeys } from '../push/push.schemas.ts';
 import { serializeKept } from '../queues/kept.ts';
@@ -130,6 +131,7 @@ export const streamGroupRoutes: readonly Route[] = [
     deliveriesQuery: deliveriesQuerySchema,
     deliveries: returning(deliveryList, async (components, reference, query) => {
       const { status, start_after: after = -1, limit = LIST_LIMIT_DEFAULT } = query;
+      await checkOffsets(components, reference.stream, { start_after: after });
       const options = {
         ...(status && { status }),
         from: after + 1,

@@ -12,6 +12,7 @@ import { queueReference } from '../../../services/groups/load-group.ts';
 import { retryWaiting } from '../../../services/groups/retry-waiting.ts';
 import { mayHaveKeys } from '../../../services/publish/check-idempotency.ts';
 import { purgeQueue } from '../../../services/queues/take-waiting.ts';
+import { checkOffsets } from '../../../services/shared/check-offsets.ts';
 import {
   RETRY_DESCRIPTION,
   retryBody,
@@ -55,6 +56,7 @@ export const queueRepairRoutes: readonly Route[] = [
     async handle({ principal, components, params: { queue }, body }) {
       authorize(principal, 'write', queue);
       const retry = retryRequestOf(body, principal, queue);
+      await checkOffsets(components, queue, { offsets: body.offsets });
       return serializeRetried(await retryWaiting(components, [queueReference(queue)], retry), body);
     },
   }),
@@ -78,6 +80,7 @@ export const queueRepairRoutes: readonly Route[] = [
     async handle({ principal, components, params, body, request }) {
       const { to } = body;
       const { runs: selected, ...selection } = letterSelectionOf(body);
+      await checkOffsets(components, params.queue, { offsets: body.offsets });
       const result = await redriveQueue(components, params.queue, {
         ...selection,
         principal,

@@ -1,10 +1,11 @@
 /** The requests that show, count or discard a queue's waiting messages, with or without a key (SPEC Q21-Q23, DL24). */
 import type * as z from 'zod';
 import type { Principal } from '../../../core/access/permission.ts';
-import { belowOffset, runsOf } from '../../../core/groups/offset-runs.ts';
+import { runsOf } from '../../../core/groups/offset-runs.ts';
 import { RETRY_CURSOR_PATTERN } from '../../../core/groups/plan-retry.ts';
 import type { StreamName } from '../../../core/log/ids.ts';
 import { CURSOR_PATTERN, formatCursor, parseCursor } from '../../../core/queues/plan-redrive.ts';
+import { EARLIEST_INTEGER_MS } from '../../../core/values/instant.ts';
 import type { Components } from '../../../services/components.ts';
 import { countDeadLetters, countSelectedLetters } from '../../../services/groups/count-errors.ts';
 import { queueReference } from '../../../services/groups/load-group.ts';
@@ -20,6 +21,7 @@ import {
   type GetResult,
   getFromQueue,
 } from '../../../services/queues/take-waiting.ts';
+import { checkOffsets } from '../../../services/shared/check-offsets.ts';
 import { invalid } from '../../../services/shared/log-error.ts';
 import type { errorCounts } from '../groups/claim.schemas.ts';
 import { countGroupErrors, countOptionsOf, errorsQuery } from '../groups/error-counts.ts';
@@ -43,6 +45,13 @@ interface LetterFields extends SelectorFields {
 export function letterSelectionOf(fields: LetterFields): Pick<Selection, 'key' | 'runs' | 'death'> {
   const { reason, errorType, ...selection } = selectionOf(fields);
   const { group, original_offsets: offsets } = fields;
+  // These belong to other streams, whose ends are unknown, so only milliseconds can be told from an offset.
+  const time = offsets?.find((offset) => offset >= EARLIEST_INTEGER_MS);
+  if (time !== undefined)
+    throw invalid(
+      'original_offsets',
+      `original_offsets takes offsets, and ${time} looks like a time; pass the offset of a message`,
+    );
   const death = { reason, errorType, group, originals: offsets && runsOf(offsets) };
   const isSet = Object.values(death).some((selector) => selector !== undefined);
   return isSet || fields.dead_letters ? { ...selection, death } : selection;
@@ -62,6 +71,7 @@ export async function getMessages(
   { body, ...bounds }: GetInput,
 ): Promise<GetResult & { readonly cursor?: string | undefined }> {
   const { max = 1, mode = 'peek', from_offset: from } = body;
+  await checkOffsets(components, name, { from_offset: from });
   const request = { ...bounds, ...searchOf(body), max, mode, from };
   if (!readsMessages(request)) return await getFromQueue(components, name, request);
   const { cursor, ...result } = await getSelected(components, name, request);
@@ -75,7 +85,8 @@ export async function discardMessages(
 ): Promise<Json<typeof discardResult>> {
   const selection = letterSelectionOf(body);
   const { runs } = selection;
-  const { before = Number.POSITIVE_INFINITY } = body;
+  const { before } = body;
+  await checkOffsets(components, name, { offsets: body.offsets });
   const position = positionOf(body, parseCursor);
   if (runs === undefined && !readsMessages(selection) && !body.dry_run)
     throw invalid(
@@ -83,7 +94,7 @@ export async function discardMessages(
       'offsets or key is required, or another selector; to discard every waiting message, use purge',
     );
   if (runs !== undefined && !readsMessages(selection) && !body.dry_run && body.cursor === undefined)
-    return { discarded: await discardFromQueue(components, name, belowOffset(runs, before)) };
+    return { discarded: await discardFromQueue(components, name, { runs, before }) };
   const { discarded, cursor } = await discardSelected(components, name, {
     ...selection,
     before,
