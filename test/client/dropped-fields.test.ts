@@ -9,6 +9,12 @@ const test = groupTest('embedded');
 const user = z.object({ name: z.string() });
 const LEAK = { name: 'Ada', password: 'hush' };
 
+/** Like `Date.now`, it moves on only at some calls. */
+function slowClock(): () => number {
+  let calls = 0;
+  return () => Math.floor(calls++ / 3);
+}
+
 test.for([
   ['zod', user, LEAK, 'json.password'],
   ['Valibot', v.object({ name: v.string() }), LEAK, 'json.password'],
@@ -26,8 +32,32 @@ test.for([
     'json.age',
   ],
   ['a schema with a date', z.object({ at: z.date() }), { at: new Date(0), by: 'Ada' }, 'json.by'],
+  [
+    'a random default',
+    user.extend({ id: z.string().default(() => crypto.randomUUID()) }),
+    LEAK,
+    'json.password',
+  ],
+  [
+    'a default that changes during the probes',
+    user.extend({ at: z.number().default(slowClock()) }),
+    LEAK,
+    'json.password',
+  ],
+  [
+    'a transform that reads a nested object',
+    z.object({ user }).transform((all) => all.user.name),
+    { user: LEAK },
+    'json.user.password',
+  ],
+  [
+    'a transform that counts a list',
+    z.array(user).transform((all) => ({ count: all.length })),
+    [LEAK],
+    'json[].password',
+  ],
 ] as const)(
-  'IN64: with %s, a dropped field is refused',
+  'IN64 IN70: with %s, a dropped field is refused',
   async ([, schema, json, path], { api }) => {
     const client = clientOf(api);
     const [stream, queue] = [client.stream('s', { schema }), client.queue('q', { schema })];
@@ -49,6 +79,18 @@ test.for([
     'renames a field that has its default',
     z.object({ n: z.number().default(1) }).transform(({ n }) => ({ count: n })),
     { n: 1 },
+  ],
+  [
+    'flattens an object, beside a random default',
+    z
+      .object({ user, id: z.string().default(() => crypto.randomUUID()) })
+      .transform(({ user: { name }, id }) => ({ name, id })),
+    { user: { name: 'Ada' } },
+  ],
+  [
+    'moves unknown fields',
+    z.object({ data: z.unknown() }).transform(({ data }) => ({ payload: data })),
+    { data: { a: { b: 1 }, c: [{ d: null }] } },
   ],
   [
     'makes a map',

@@ -46,29 +46,41 @@ function orIssues(validate: () => Validation): Validation {
 
 /**
  * A transform may have renamed a field that the output lacks, and its value may equal a default. So a field counts as
- * dropped only if the output is the same both without it and with another value.
+ * dropped only if the output is the same both without it and with another value. Output that varies by itself, such as
+ * a random default or the time, differs between the runs before and after the probes, and is not compared.
  */
 function* probesOf({ parse, output }: StoredPayload): Probes {
-  const suspects = new Map<string, Field[]>();
-  for (const field of absentFields(parse(), output, { keys: [], path: 'json' })) {
-    const fields = suspects.get(field.path) ?? [];
-    suspects.set(field.path, fields);
-    fields.push(field);
-  }
-  if (suspects.size === 0) return undefined;
-  const whole = yield parse;
-  for (const [path, fields] of [...suspects].slice(0, SUSPECTS_MAX)) {
+  const suspects = suspectsOf(parse(), output);
+  if (suspects.length === 0) return undefined;
+  const whole = leavesOf(yield parse);
+  const effects = new Map<string, readonly string[]>();
+  for (const [path, fields] of suspects) {
     const edited = (edit: (parent: object, name: string) => void) => (): unknown => {
       const input = parse();
       for (const { keys, name } of fields) edit(valueAt(input, keys), name);
       return input;
     };
-    const without = yield edited(Reflect.deleteProperty);
-    if (!haveSameOutput(without, whole)) continue;
-    const replaced = yield edited((parent, name) => Reflect.set(parent, name, [{ other: 1 }]));
-    if (haveSameOutput(replaced, whole)) return path;
+    const without = differences(whole, leavesOf(yield edited(Reflect.deleteProperty)));
+    if (without === undefined) continue;
+    const other = yield edited((parent, name) => Reflect.set(parent, name, [{ other: 1 }]));
+    const replaced = differences(whole, leavesOf(other));
+    if (replaced !== undefined) effects.set(path, [...without, ...replaced]);
   }
-  return undefined;
+  if (effects.size === 0) return undefined;
+  const varying = new Set(differences(whole, leavesOf(yield parse)));
+  return [...effects].find(([, changed]) => changed.every((leaf) => varying.has(leaf)))?.[0];
+}
+
+/** By path, the outermost first. */
+function suspectsOf(input: unknown, output: unknown): readonly [string, readonly Field[]][] {
+  const absent = [...absentFields(input, output, { keys: [], path: 'json' })];
+  const suspects = new Map<string, Field[]>();
+  for (const field of absent.sort((one, other) => one.keys.length - other.keys.length)) {
+    const fields = suspects.get(field.path) ?? [];
+    suspects.set(field.path, fields);
+    fields.push(field);
+  }
+  return [...suspects].slice(0, SUSPECTS_MAX);
 }
 
 interface Field {
@@ -79,6 +91,7 @@ interface Field {
   readonly path: string;
 }
 
+/** Also those within an absent field, because a transform may read only a part of it. */
 function* absentFields(
   input: unknown,
   output: unknown,
@@ -86,18 +99,19 @@ function* absentFields(
 ): Generator<Field> {
   if (keys.length === DEPTH_MAX) return;
   if (Array.isArray(input)) {
-    if (!Array.isArray(output)) return;
+    const kept: readonly unknown[] = Array.isArray(output) ? output : [];
     for (const [index, element] of input.entries())
-      yield* absentFields(element, output[index], {
+      yield* absentFields(element, kept[index], {
         keys: [...keys, String(index)],
         path: `${path}[]`,
       });
   } else if (isFields(input)) {
     const kept = asFields(output);
     for (const [name, value] of Object.entries(input)) {
-      if (!Object.hasOwn(kept, name)) yield { keys, name, path: `${path}.${name}` };
-      else
-        yield* absentFields(value, kept[name], { keys: [...keys, name], path: `${path}.${name}` });
+      const isKept = Object.hasOwn(kept, name);
+      const place = { keys: [...keys, name], path: `${path}.${name}` };
+      if (!isKept) yield { keys, name, path: place.path };
+      yield* absentFields(value, isKept ? kept[name] : undefined, place);
     }
   }
 }
@@ -106,13 +120,30 @@ function valueAt(input: unknown, keys: Keys): object {
   return keys.reduce((parent, key) => asFields(parent[key]), asFields(input));
 }
 
-/** False if an output has no text form, as with a cycle. */
-function haveSameOutput(one: Result, other: Result): boolean {
+/** The text of each value in an output that has no members, by its keys. */
+type Leaves = ReadonlyMap<string, string>;
+
+/** Undefined if the input was refused, or the output has no text form, as with a cycle. */
+function leavesOf(result: Result): Leaves | undefined {
+  if (result.issues) return undefined;
+  const leaves = new Map<string, string>();
+  const add = (value: unknown, place: string): void => {
+    const members = typeof value === 'object' && value !== null ? Object.entries(value) : [];
+    if (members.length === 0) leaves.set(place, JSON.stringify(value));
+    for (const [key, member] of members) add(member, place + JSON.stringify(key));
+  };
   try {
-    return !one.issues && !other.issues && textOf(one.value) === textOf(other.value);
+    add(JSON.parse(textOf([result.value])), '');
+    return leaves;
   } catch {
-    return false;
+    return undefined;
   }
+}
+
+/** The leaves that differ. Undefined unless there are two outputs. */
+function differences(one: Leaves | undefined, other: Leaves | undefined): string[] | undefined {
+  if (one === undefined || other === undefined) return undefined;
+  return [...one.keys(), ...other.keys()].filter((leaf) => one.get(leaf) !== other.get(leaf));
 }
 
 function textOf(output: unknown): string {
