@@ -170,9 +170,23 @@ test.each([
   await expectUnchanged();
 });
 
+test('A32: HTTP/1.0, which nginx sends by default, serves only health checks', async () => {
+  const answer = (line: string) => answersTo(`${line} HTTP/1.0\r\n${HOST}\r\n\r\n`);
+
+  for (const line of [`DELETE ${STREAM}`, `GET ${STREAM}`, 'GET /api/overview', 'GET /metrics'])
+    expect(await answer(line), line).toMatchObject([{ status: 403 }]);
+  for (const check of ['live', 'ready'])
+    expect(await answer(`GET /health/${check}`)).toEqual([{ status: 200 }]);
+  await expectUnchanged();
+});
+
 test.each([
   ['HTTP/1.1 without a host', `GET /v1/streams HTTP/1.1\r\n${END}\r\n\r\n`, [{ status: 400 }]],
-  ['HTTP/1.0 with a host', `GET ${STREAM} HTTP/1.0\r\n${HOST}\r\n\r\n`, [{ status: 200 }]],
+  [
+    'HTTP/1.0 with a host',
+    `GET ${STREAM} HTTP/1.0\r\n${HOST}\r\n\r\n`,
+    [{ status: 403, code: 'foreign_origin' }],
+  ],
   ['two hosts', ask('GET /v1/streams', [HOST]), [{ status: 403, code: 'foreign_origin' }]],
   ['TRACE', ask('TRACE /v1/streams'), [{ status: 405, code: 'method_not_allowed' }]],
   ['CONNECT', `CONNECT 127.0.0.1:80 HTTP/1.1\r\n${HOST}\r\n\r\n`, []],
@@ -183,7 +197,7 @@ test.each([
   ],
   [
     'a socket of the web',
-    `GET ${STREAM} HTTP/1.0\r\n${HOST}\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n`,
+    `GET /health/live HTTP/1.0\r\n${HOST}\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n`,
     [{ status: 200 }],
   ],
   [

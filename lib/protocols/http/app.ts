@@ -86,6 +86,7 @@ interface Connection {
   /** The raw path. `request.url` has its dot segments resolved. */
   readonly target: string | undefined;
   readonly address: string | undefined;
+  readonly httpVersion?: string;
 }
 
 export interface App {
@@ -205,6 +206,7 @@ function routeRequest(
     raw,
     target: connection?.target,
     address: connection?.address,
+    httpVersion: connection?.httpVersion,
     principal: options.access ? ANONYMOUS : ANYONE,
     ingress,
     insecure: options.insecure || options.access !== undefined || ingress?.authenticated === true,

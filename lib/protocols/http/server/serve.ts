@@ -91,7 +91,11 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
     url?: string,
   ): Promise<void> {
     try {
-      const connection = { target: incoming.url, address: incoming.socket.remoteAddress };
+      const connection = {
+        target: incoming.url,
+        address: incoming.socket.remoteAddress,
+        httpVersion: incoming.httpVersion,
+      };
       const response =
         url === undefined
           ? malformedResponse('400 Bad Request', options)

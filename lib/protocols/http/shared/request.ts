@@ -65,6 +65,8 @@ export interface RouteRequest extends Required<HttpOptions>, ResponseContext, Bo
   readonly principal: Principal;
   /** The peer's IP address, if known. */
   readonly address: string | undefined;
+  /** Such as `1.1`, for a direct connection. */
+  readonly httpVersion?: string | undefined;
   /** The raw path with its dot segments, if known. */
   readonly target: string | undefined;
   /** Undefined for a direct connection. */
@@ -93,10 +95,15 @@ export function checkRequest({
   insecure,
   crossOrigin,
   ingress,
-}: Pick<RouteRequest, 'raw' | 'target' | 'insecure' | 'crossOrigin' | 'ingress'>): void {
+  httpVersion,
+}: Pick<
+  RouteRequest,
+  'raw' | 'target' | 'insecure' | 'crossOrigin' | 'ingress' | 'httpVersion'
+>): void {
   if (!insecure) {
     if (ingress) rejectForeignHost(raw.headers, STAGE_HOST_REMEDY);
     rejectForeign(raw.headers, crossOrigin, raw.url.startsWith('https:') ? 'https' : 'http');
+    if (httpVersion === '1.0') rejectUnmarkedProxy(raw.url);
   }
   if (target !== undefined && DOT_SEGMENT.test(target)) throw dotSegmentError();
   if (raw.url.length > URL_BYTES_MAX) {
@@ -152,6 +159,8 @@ export function rejectForeign(
 const LOOPBACK_ADDRESS =
   /^\[?(?:::1|(?:::ffff:)?127(?:\.[0-9]{1,3}){3})(?:\]|\]:[0-9]+|(?<!::1):[0-9]+)?$/i;
 
+const PROXY_REMEDY = 'behind a proxy, start with --users or VARVE_JWT_ISSUER';
+
 /** A proxy on this machine connects from loopback, and may rewrite `Host`. */
 function rejectForwarded(headers: RequestHeaders): void {
   const forwarded = (headers.get('forwarded') ?? '').matchAll(/\bfor="?([^";,]*)/gi);
@@ -161,9 +170,15 @@ function rejectForwarded(headers: RequestHeaders): void {
   };
   for (const [header, addresses] of Object.entries(clients)) {
     const remote = addresses.map((one) => one.trim()).find((one) => !LOOPBACK_ADDRESS.test(one));
-    if (remote !== undefined)
-      throw foreign(header, remote, 'behind a proxy, start with --users or VARVE_JWT_ISSUER');
+    if (remote !== undefined) throw foreign(header, remote, PROXY_REMEDY);
   }
+}
+
+/** By default, nginx sends HTTP/1.0, a loopback `Host` and no client address. So do the health checks of some balancers. */
+function rejectUnmarkedProxy(url: string): void {
+  if (/^\/health\/(?:live|ready)$/.test(new URL(url).pathname)) return;
+  const remedy = `a request of this version is taken for a proxy's, so use HTTP/1.1, or ${PROXY_REMEDY}`;
+  throw foreign('the protocol', 'HTTP/1.0', remedy);
 }
 
 function rejectForeignHost(headers: RequestHeaders, remedy: string): void {
