@@ -71,7 +71,6 @@ export function routeMessage(
   const streams = new Map<StreamId, StreamDestination>();
   const preconditionsHold: ExchangeDestination[] = [];
   const seen = new Map([[graph.start.id, graph.start]]);
-  let isDiverted = false;
   // Map iteration also visits entries added during the loop.
   for (const exchange of seen.values()) {
     const hold = exchange.settings.delayed === undefined ? NOT_DELAYED : message.hold();
@@ -89,9 +88,9 @@ export function routeMessage(
   if (destinations.length + preconditionsHold.length === 0) return unrouted();
   return { kind: 'ok', destinations, holds: preconditionsHold };
 
-  /** An alternate exchange has said what becomes of the rest, and MQTT's subscribers come and go. */
+  /** MQTT's subscribers come and go. */
   function unrouted(): Routed {
-    const isExpected = isDiverted || seen.values().some(({ name }) => name === MQTT_EXCHANGE);
+    const isExpected = seen.values().some(({ name }) => name === MQTT_EXCHANGE);
     return { kind: 'ok', destinations: [], holds: [], ...(isExpected && { mayBeUnrouted: true }) };
   }
 
@@ -118,7 +117,6 @@ export function routeMessage(
     if (isMatched || alternateExchange === undefined) return error;
     const alternate = graph.byName(alternateExchange);
     if (alternate !== undefined) add(alternate);
-    isDiverted ||= alternate !== undefined;
     return error;
   }
 

@@ -42,7 +42,7 @@ function routeDue(
   due: DueMessage,
   graphs: Graphs,
   gone: ReadonlySet<string> = new Set(),
-): DueRouting {
+): DueRouting & { readonly mayBeUnrouted?: true } {
   const { id, record, target } = due;
   if (target.kind === 'stream') return { kind: 'to', destinations: [target], isDirect: true };
   const graph = graphs.get(target.id);
@@ -56,16 +56,23 @@ function routeDue(
       destinationsMax: Number.POSITIVE_INFINITY,
     });
     assert(routed.kind !== 'too_many', 'a release has no limit of destinations');
-    if (routed.kind !== 'ok' || routed.destinations.length === 0) break;
+    if (routed.kind !== 'ok') break;
+    if (routed.mayBeUnrouted) return { kind: 'dropped', reason: 'unroutable', mayBeUnrouted: true };
+    if (routed.destinations.length === 0) break;
     const isDirect = isOccurrence(id) || hasInvalidValue(due);
     return { kind: 'to', destinations: routed.destinations, isDirect };
   }
   return { kind: 'dropped', reason: 'unroutable' };
 }
 
-export async function isRoutable(components: Components, message: DueMessage): Promise<boolean> {
-  const graphs = await graphsOf(components, [message]);
-  return routeDue(message, graphs).kind !== 'dropped';
+/** `unheard`: it has no destination, and its publisher must expect that (SPEC X14). */
+export async function reachOf(
+  components: Components,
+  message: DueMessage,
+): Promise<'routed' | 'unroutable' | 'unheard'> {
+  const routing = routeDue(message, await graphsOf(components, [message]));
+  if (routing.kind !== 'dropped') return 'routed';
+  return routing.mayBeUnrouted ? 'unheard' : 'unroutable';
 }
 
 /** Routes without I/O, so that a plan routes only the messages that fit. Plan again until {@link confirm} agrees. */

@@ -22,7 +22,7 @@ import type { DueMessage } from '../../ports/timers.ts';
 import { decodeRecord, encodeRecords, recordBytes } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import type { Components } from '../components.ts';
-import { isRoutable } from '../delayed/route-due.ts';
+import { reachOf } from '../delayed/route-due.ts';
 import { openExchange } from '../exchanges/exchanges.ts';
 import { internalExchange } from '../exchanges/open-router.ts';
 import { LogError, sessionOnly } from '../shared/log-error.ts';
@@ -109,8 +109,8 @@ export async function planRun(
     const ran = { ...due, outcome, ranMs: nowMs };
     return { after: afterOccurrence(schedule, ran), ran, occurrence };
   };
-  const undeliverable = (outcome: keyof typeof WAIT_REASONS): RunPlan => {
-    if (!('at' in schedule.timing)) return ending(outcome);
+  const undeliverable = (outcome: keyof typeof WAIT_REASONS, kept?: DueMessage): RunPlan => {
+    if (!('at' in schedule.timing)) return ending(outcome, kept);
     const retryMs = nowMs + destinationWaitMs(due.dueMs, nowMs);
     return { after: { ...schedule, failure: { reason: WAIT_REASONS[outcome], retryMs } } };
   };
@@ -131,9 +131,10 @@ export async function planRun(
       record: encodeRecords([record]),
       jsonChecked: message.jsonChecked,
     };
-    return (await isRoutable(components, occurrence))
-      ? ending('published', occurrence)
-      : undeliverable('unroutable');
+    const reach = await reachOf(components, occurrence);
+    if (reach === 'routed') return ending('published', occurrence);
+    // The release puts a message without a route into the exchange's keeping queue (SPEC SC7).
+    return undeliverable('unroutable', reach === 'unheard' ? undefined : occurrence);
   } catch (error) {
     if (error instanceof StoreError && !isCorrupt(error)) throw error;
     components.metrics.reportFailedSchedule({ schedule: schedule.name, error });

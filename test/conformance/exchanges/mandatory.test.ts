@@ -55,11 +55,36 @@ describe.each(STORES)('%s', (store) => {
     expect(await publish(api, 'x', ['order.paid'])).toMatchObject({ side_effects: 'none' });
   });
 
-  test('X14: an alternate exchange exempts a message only while it exists', async ({ api }) => {
+  test.for([
+    ['is missing', {}],
+    ['has no binding', { rest: { type: 'fanout' } }],
+    [
+      'leads to another',
+      { rest: { type: 'direct', alternate_exchange: 'last' }, last: { type: 'fanout' } },
+    ],
+  ])('X14: an alternate exchange that %s is no route', async ([, exchanges], { api }) => {
     await ok(api, 'PUT /v1/exchanges/x', { type: 'direct', alternate_exchange: 'rest' });
+    for (const [name, settings] of Object.entries(exchanges))
+      await ok(api, `PUT /v1/exchanges/${name}`, settings);
+
     expect((await publish(api, 'x', ['a'])).code).toBe('no_route');
-    await ok(api, 'PUT /v1/exchanges/rest', { type: 'fanout' });
-    expect(await publish(api, 'x', ['a'])).toMatchObject({ status: 200, unrouted: 1 });
+    expect(await publish(api, 'x?mandatory=false', ['a'])).toMatchObject({
+      status: 200,
+      unrouted: 1,
+    });
+  });
+
+  test('X14: an alternate exchange is a route only for its keys, and while its queue exists', async ({
+    api,
+  }) => {
+    await ok(api, 'PUT /v1/exchanges/x', { type: 'topic', alternate_exchange: 'rest' });
+    await newQueue(api, 'q');
+    await routeToQueues(api, 'rest', { q: 'a' });
+
+    expect(await publish(api, 'x', ['a'])).toMatchObject({ status: 200, routed: true });
+    expect((await publish(api, 'x', ['b'])).code).toBe('no_route');
+    await ok(api, 'DELETE /v1/queues/q');
+    expect((await publish(api, 'x', ['a'])).code).toBe('no_route');
   });
 
   test.for([

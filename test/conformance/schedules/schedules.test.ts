@@ -186,6 +186,25 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     expect(await on.times()).toEqual([2_000]);
   });
 
+  test.for([
+    ['x', [{ text: expect.any(String) }, { text: expect.any(String) }]],
+    ['mqtt.default', undefined],
+  ])(
+    'SC7: occurrences that %s cannot route are kept, unless MQTT has no subscriber',
+    async ([exchange, kept], { api, on }) => {
+      await on.call(`PUT exchanges/${exchange}`, { type: 'topic' });
+      await on.set({ stream: null, exchange, every: '1s' });
+      await on.pass(1_000);
+      await on.pass(1_000);
+      const response = await api.call(`POST /v1/queues/varve.unrouted.${exchange}/get`, {
+        body: { max: 10 },
+      });
+
+      expect((await on.get()).last.outcome).toBe('unroutable');
+      expect({ kept: response.json().messages }).toMatchObject({ kept });
+    },
+  );
+
   test('SC3: an exchange routes each occurrence past every deduplication', async ({ on }) => {
     await on.call('PUT exchanges/x', { type: 'fanout', ...DEDUPLICATED });
     await on.set({ stream: null, exchange: 'x', every: '1s' });
