@@ -6,7 +6,7 @@ import type { Stream } from '../client/resources/stream.ts';
 import type { SuperStream } from '../client/resources/super-stream.ts';
 import { invalid } from '../client/shared/client-error.ts';
 import { type Warn, warnOnConsole, warnOnce } from '../client/shared/options.ts';
-import { checkHeaders, miscasedHeader } from '../core/log/header-warnings.ts';
+import { checkHeaders, misreadHeader } from '../core/log/header-warnings.ts';
 import { idPrefixOf } from '../core/push/target.ts';
 import { sqsRecord } from '../protocols/http/push/sqs-record.ts';
 import { asFields, type Fields } from '../wire/fields.ts';
@@ -141,8 +141,8 @@ function recordOf(given: PushedMessage, fieldPath: string, warn: Warn): WireReco
   const { offset, attempt, ...fields } = asFields(given) as Fields & PushedMessage;
   const message: OutgoingMessage = 'timestamp' in given ? given : fields;
   const { record } = prepareMessage(message);
-  const miscased = miscasedHeader(message.headers ?? {}, fieldPath);
-  if (miscased) throw invalid(miscased.field, miscased.message);
+  const misread = misreadHeader(message.headers ?? {}, fieldPath);
+  if (misread) throw invalid(misread.field, misread.message);
   checkHeaders(message.headers ?? {}, fieldPath, {
     add: (code, field, text) => warnOnce(warn, text, `${code} ${field}`),
   });

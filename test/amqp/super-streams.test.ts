@@ -77,13 +77,16 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
       actual_kind: 'super_stream',
     });
     await call('POST exchanges/amq.topic/bindings', TO_CLICKS);
-    const message = { text: 'a', idempotency_key: 'once' };
+    const message = { text: 'a', idempotency_key: 'once', routing_key: VISITOR };
 
     await call('POST exchanges/amq.topic/messages', {
-      messages: [{ ...message, routing_key: VISITOR }],
+      messages: [message],
     });
     expect(await contents()).toEqual(['', '', 'a']);
-    await call('POST super-streams/clicks/messages', { messages: [{ ...message, key: VISITOR }] });
+    const again = { messages: [{ ...message, key: VISITOR }] };
+    expect(await call('POST super-streams/clicks/messages?keep_first=true', again)).toMatchObject({
+      duplicates: 1,
+    });
     expect(await contents()).toEqual(['', '', 'a']);
   });
 
@@ -146,12 +149,14 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     expect(await drain(ch, 'audit')).toBe('b');
   });
 
-  test('SS7: another exchange of its name keeps its meaning, and outlives it', async () => {
+  test('SS7: another exchange of its name is refused over HTTP, and otherwise keeps its meaning and outlives it', async () => {
     const { ch, call, contents } = await start({ store });
     expect(await call('PUT exchanges/clicks', { type: 'direct' })).toMatchObject({
-      status: 201,
-      warnings: [{ code: 'exchange_hides_super_stream' }],
+      status: 400,
+      field: 'exchange',
     });
+    await call('POST definitions', { exchanges: [{ name: 'clicks', type: 'direct' }] });
+    expect(await call('PUT exchanges/clicks', { type: 'direct' })).toMatchObject({ status: 200 });
     await ch.assertExchange('clicks', 'direct');
     await send(ch, { exchange: 'clicks', key: '1' }, 'a');
     expect(await contents()).toEqual(['', '', '']);

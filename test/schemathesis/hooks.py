@@ -4,6 +4,7 @@ Every function says why it is needed. None of them hides an answer: they choose 
 sent, so that most of them reach a stream that is there, and none goes on without end.
 """
 
+import itertools
 import json
 import os
 import re
@@ -772,8 +773,11 @@ def name_publishes_whole(case):
     give_one_kind_of_key(case, envelope.get("messages", []))
 
 
+KEY_NUMBERS = itertools.count()
+
+
 def give_one_kind_of_key(case, messages):
-    """An idempotency key is in the header, the query or the messages, and is limited in bytes."""
+    """An idempotency key is in the header, the query or the messages, is limited in bytes, and names one message."""
     places = [(case.headers or {}, "Varve-Idempotency-Key"), (case.query, "idempotency_key")]
     whole = [(place, name) for place, name in places if name in place]
     own = [(item, "idempotency_key") for item in messages if item.get("idempotency_key") is not None]
@@ -781,7 +785,7 @@ def give_one_kind_of_key(case, messages):
     for place, name in (*whole, *own):
         del place[name]
     for place, name in kept:
-        place[name] = "key"
+        place[name] = f"key-{next(KEY_NUMBERS)}"
 
 
 def delay_once(asked):

@@ -2,7 +2,7 @@
 import { asFields } from '../../wire/fields.ts';
 import { describeValue, quote } from '../quote.ts';
 import type { Fields } from '../values/field-table.ts';
-import type { Warning } from '../warnings/warning.ts';
+import type { Misreading, Warning } from '../warnings/warning.ts';
 import { SMALL_CACHE_MAX, TTL_HEADER } from './deduplication.ts';
 import {
   DEDUPLICATION_HEADER,
@@ -18,8 +18,8 @@ const USE_A_KEY = 'send an idempotency_key, which lasts for a set time however m
 export interface SentHeaders {
   readonly parsed: Fields;
   readonly fieldPath: string;
-  /** The lowercase names that came from HTTP headers, which match in any case (SPEC IN1). */
-  readonly fromHttp: Pick<ReadonlySet<string>, 'has'>;
+  /** The headers that came from HTTP headers, by their lowercase names, which match in any case (SPEC IN1). */
+  readonly fromHttp: ReadonlyMap<string, string>;
 }
 
 /** `used` has the header of each stream, queue or exchange that deduplicated the request. */
@@ -41,6 +41,29 @@ export function checkDeduplicationHeaders(
     for (const name of [DEDUPLICATION_HEADER, TTL_HEADER])
       if (Object.hasOwn(sent.parsed, name)) warn(name, problem);
   }
+}
+
+/** False if {@link ignoredHttpHeader} finds nothing, whatever the destination's setting. */
+export function mayIgnoreHttpHeader([first]: readonly SentHeaders[]): boolean {
+  return [...(first?.fromHttp ?? [])].some(
+    ([name, value]) => name === DEDUPLICATION_HEADER || name === TTL_HEADER || value === '',
+  );
+}
+
+/** Explains an HTTP header that deduplicates no message of its request. `used` is the destination's header, if it has one. */
+export function ignoredHttpHeader(
+  messages: readonly SentHeaders[],
+  used: string | undefined,
+): Misreading | undefined {
+  const headers = new Set(used === undefined ? [] : [used]);
+  const found = messages.map((sent) => {
+    const own: Misreading[] = [];
+    checkDeduplicationHeaders([sent], headers, {
+      add: (_code, field, message) => own.push({ field, message }),
+    });
+    return own.find(({ field }) => sent.fromHttp.has(field.toLowerCase()));
+  });
+  return found.includes(undefined) ? undefined : found[0];
 }
 
 /** Returns whether the message has a value. One without the header is meant not to be deduplicated. */

@@ -21,7 +21,7 @@ export const RESERVED_HEADERS: ReadonlySet<string> = new Set([
 export const DEDUPLICATION_IGNORED = 'deduplication_ignored';
 
 /** Explains the first header that differs only in case from one that Varve acts on. */
-export function miscasedHeader(headers: Fields, fieldPath: string): Misreading | undefined {
+function miscasedHeader(headers: Fields, fieldPath: string): Misreading | undefined {
   const name = Object.keys(headers).find(
     (one) => !RESERVED_HEADERS.has(one) && RESERVED_HEADERS.has(one.toLowerCase()),
   );
@@ -30,6 +30,21 @@ export function miscasedHeader(headers: Fields, fieldPath: string): Misreading |
     field: `${fieldPath}.headers.${name}`,
     message: `${fieldPath}: header ${name} has no effect, because names in JSON are case-sensitive; write ${name.toLowerCase()}`,
   };
+}
+
+/** Explains a filter value with spaces around it, which no filter matches (SPEC IN3). */
+function spacedFilterValue(headers: Fields, fieldPath: string): Misreading | undefined {
+  const values = headers[FILTER_VALUE];
+  if (typeof values !== 'string' || !/(?:^|,)\s|\s(?:,|$)/.test(values)) return undefined;
+  return {
+    field: `${fieldPath}.headers.${FILTER_VALUE}`,
+    message: `${fieldPath}: header ${FILTER_VALUE} is ${quote(values)}, but no filter matches a value with spaces around it; write a list as north,south`,
+  };
+}
+
+/** Explains the first header that cannot do what it says (SPEC IN31). */
+export function misreadHeader(headers: Fields, fieldPath: string): Misreading | undefined {
+  return miscasedHeader(headers, fieldPath) ?? spacedFilterValue(headers, fieldPath);
 }
 
 export interface WarningList {
@@ -45,14 +60,6 @@ export function checkHeaders(headers: Fields, fieldPath: string, warnings: Warni
       'invalid_coordinate',
       name,
       `is ${value}, so no geo filter matches; use degrees within ±90 (latitude) and ±180 (longitude), such as 51.48`,
-    );
-  }
-  const values = headers[FILTER_VALUE];
-  if (typeof values === 'string' && /(?:^|,)\s|\s(?:,|$)/.test(values)) {
-    warn(
-      'filter_value_spaces',
-      FILTER_VALUE,
-      `is ${quote(values)}, but no filter matches a value with spaces around it; write a list as north,south`,
     );
   }
   if (headers[DEDUPLICATION_HEADER] === '')

@@ -18,8 +18,7 @@ import {
   declareExchange,
   deleteExchange,
   type ExchangeReference,
-  HIDES_SUPER_STREAM,
-  hiddenSuperStreamWarning,
+  hiddenSuperStream,
   rejectDefault,
   requireExchange,
 } from '../../services/exchanges/exchanges.ts';
@@ -64,9 +63,13 @@ export async function exchangeDeclare(
     dialect,
     joinsSuperStream: mayMeanSuperStream(method, settings),
   });
-  const message = await hiddenSuperStreamWarning(components, declared);
-  if (message) telemetry.warn(HIDES_SUPER_STREAM, { exchange: name, message });
   if (!declared.created) return;
+  // The declaration has succeeded, so a failed check finds nothing.
+  const hidden = await hiddenSuperStream(components, valid, declared.entry.settings).catch(
+    () => undefined,
+  );
+  if (hidden)
+    telemetry.warn('exchange_hides_super_stream', { exchange: name, message: hidden.message });
   logSuperStreamRoute(telemetry, declared.entry);
   for (const warning of await checkNewResource(components, { kind: 'exchanges', name }))
     telemetry.warn(warning.code, { exchange: name, message: warning.message });

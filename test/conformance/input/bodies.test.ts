@@ -51,13 +51,17 @@ test('IN12 P6: size limits apply after conversion', async ({ api }) => {
   expect(await read()).toMatchObject([{ json: { a: '€' } }]);
 });
 
-test('IN4: an untyped envelope is one message with a warning', async ({ api }) => {
+test('IN4: an untyped envelope is refused, unless it is raw', async ({ api }) => {
   const { publish, read } = steps(api);
   const body = '{"messages":[{"text":"a"},{"text":"b"}]}';
 
-  expect(warned(await publish(body))).toEqual(['envelope_stored_as_text Content-Type']);
+  for (const headers of [{}, { 'content-type': 'text/plain;charset=UTF-8' }])
+    expect(await publish(body, headers)).toMatchObject({
+      code: 'invalid_request',
+      field: 'Content-Type',
+    });
   expect(warned(await publish(body, {}, 'raw=True'))).toEqual([]);
-  expect(await read()).toMatchObject([{ text: body }, { text: body }]);
+  expect(await read()).toMatchObject([{ text: body }]);
 });
 
 test.for(['{"action": "opened", "n": 1.10}', '{"message":"hi","publisher":7}', '{}'])(

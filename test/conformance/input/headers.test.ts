@@ -134,7 +134,6 @@ test.for(['-5.0E-4', '+0.1', '.1', '0.'])('IN3: %s is a coordinate', async (lon,
 test.for([
   [{ 'x-geo-lat': '51,48', 'x-geo-lon': 0 }, 'invalid_coordinate x-geo-lat'],
   [{ 'x-geo-lat': 1 }, 'invalid_coordinate x-geo-lon'],
-  [{ 'x-stream-filter-value': 'north, south' }, 'filter_value_spaces x-stream-filter-value'],
   [{ [VALUE]: '' }, `deduplication_ignored ${VALUE}`],
 ])('IN3 IN5 IN20: %j is stored with one warning', async ([headers, warning], { api }) => {
   const { call, publish } = steps(api);
@@ -147,6 +146,32 @@ test.for([
   });
 
   expect([response.stored, ...warned(response)]).toEqual([2, warning]);
+});
+
+test('IN3: a filter value with spaces around it is refused, except in a raw request or a copy', async ({
+  api,
+}) => {
+  const { call, publish, read } = steps(api);
+  const headers = { 'x-stream-filter-value': 'north, south' };
+  const message = { text: 'a', headers };
+  const refusal = { code: 'invalid_request', message: expect.stringContaining('north,south') };
+  await call(`PUT ${S}`);
+
+  expect(await publish({ messages: [{ text: 'a' }, message] })).toMatchObject({
+    ...refusal,
+    field: 'messages[1].headers.x-stream-filter-value',
+  });
+  expect(await publish('a', headers)).toMatchObject(refusal);
+  expect(await call('PUT /v1/schedules/job', { stream: 's', every: '1h', message })).toMatchObject(
+    refusal,
+  );
+  expect(await read()).toEqual([]);
+  for (const response of [
+    await publish('a', headers, 'raw=true'),
+    await publish({ messages: [message] }, {}, 'copied=true&publisher=p&publishing_id=1'),
+    await publish('a', { 'x-stream-filter-value': 'north east,south' }),
+  ])
+    expect([response.stored, ...warned(response)]).toEqual([1]);
 });
 
 test('IN3: a filter part that cannot match is refused', async ({ api }) => {

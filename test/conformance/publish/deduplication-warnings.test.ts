@@ -53,13 +53,12 @@ describe.each(Object.entries(DESTINATIONS))('on %s', (_, declare) => {
   test('M13: a header without the setting is reported', async ({ api }) => {
     const post = `POST ${await declare(api, {})}/messages`;
     const inJson = await send(api, post, having({ [DEFAULT]: 'a', 'x-cache-ttl': 5 }));
-    const inHttp = await send(api, post, having({}), { [DEFAULT]: 'a' });
 
     expect(causes(inJson)).toEqual([
       `deduplication_ignored ${DEFAULT}`,
       'deduplication_ignored x-cache-ttl',
     ]);
-    expect(inHttp.warnings).toMatchObject([{ message: expect.stringMatching(/idempotency_key/) }]);
+    expect(inJson.warnings[0].message).toContain('idempotency_key');
     expect(causes(await send(api, post, having({ order: 'a' })))).toEqual([]);
   });
 
@@ -77,6 +76,59 @@ describe.each(Object.entries(DESTINATIONS))('on %s', (_, declare) => {
     expect(await causesOf(having({}), { 'Varve-Header-Order': '6' })).toEqual([]);
   });
 });
+
+describe.each(['streams/s', 'queues/q'])('an HTTP header to %s', (path) => {
+  const publish = async (api, headers, { query = '', body = 'a' } = {}) =>
+    (await api.call(`POST /v1/${path}/messages${query}`, { body, headers })).json();
+
+  test.for([
+    [{}, { [DEFAULT]: 'a' }, DEFAULT],
+    [{}, { 'x-cache-ttl': '5' }, 'x-cache-ttl'],
+    [{ deduplication: {} }, { [DEFAULT]: '' }, DEFAULT],
+    [{ deduplication: { header: 'Order' } }, { [DEFAULT]: 'a' }, DEFAULT],
+    [{ deduplication: { header: 'Order' } }, { 'Varve-Header-Order': '' }, 'Order'],
+  ])(
+    'M22: with %j, %j is refused unless the request is raw',
+    async ([settings, headers, field], { api }) => {
+      await send(api, `PUT ${path}`, settings);
+
+      expect(await publish(api, headers)).toMatchObject({ status: 400, field });
+      expect(await publish(api, headers, { query: '?raw=true' })).toMatchObject({ start: 0 });
+    },
+  );
+
+  test('M22: it passes once it applies to some message', async ({ api }) => {
+    await send(api, `PUT ${path}`);
+    await publish(api, {});
+    await send(api, `PATCH ${path}`, { deduplication: { header: 'Order' } });
+
+    expect(
+      await publish(api, { 'x-cache-ttl': '5' }, { body: having({ Order: 1 }, {}) }),
+    ).toMatchObject({ stored: 2 });
+  });
+
+  test('M22: a missing destination is reported first', async ({ api }) => {
+    expect(await publish(api, { [DEFAULT]: 'a' })).toMatchObject({ status: 404 });
+  });
+});
+
+test('M22: an HTTP header does not create a stream that would ignore it', async ({ api }) => {
+  const request = { body: 'a', headers: { [DEFAULT]: 'a' } };
+
+  expect((await api.call('POST /v1/streams/s/messages?create=true', request)).status).toBe(400);
+  expect((await api.call('GET /v1/streams/s')).status).toBe(404);
+});
+
+test.for(['a super stream', 'an exchange'])(
+  'M13: an HTTP header to %s is only reported',
+  async (kind, { api }) => {
+    const post = `POST ${await DESTINATIONS[kind](api, {})}/messages`;
+
+    expect(causes(await send(api, post, having({}), { [DEFAULT]: 'a' }))).toEqual([
+      `deduplication_ignored ${DEFAULT}`,
+    ]);
+  },
+);
 
 test('M13: a delayed exchange does not guess the settings of later destinations', async ({
   api,

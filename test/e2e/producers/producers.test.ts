@@ -42,7 +42,7 @@ events = requests.get(url, params={"as": "sse", "body": "parsed", "from": 3, "li
 requests.post(url, data="Åsa café".encode())
 assert any("Åsa café" in line for line in events.iter_lines(decode_unicode=True))
 # Without options or unusual headers, this takes the server's fast path.
-assert requests.post(url, data='{"messages": []}').json()["warnings"][0]["code"] == "envelope_stored_as_text"
+assert requests.post(url, data='{"messages": []}').json()["field"] == "Content-Type"
 `,
   ]);
 

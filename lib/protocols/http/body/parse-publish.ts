@@ -1,9 +1,8 @@
 /** Selects the publish body parser by content type. */
 
-import { LogError } from '../../../services/shared/log-error.ts';
+import { invalid, LogError } from '../../../services/shared/log-error.ts';
 import { MESSAGES_TYPE } from '../../../wire/frame.ts';
 import { REQUEST_BYTES_MAX } from '../../../wire/request-limits.ts';
-import type { Warnings } from '../shared/warnings.ts';
 import { parseBinaryBatch } from './binary-batch.ts';
 import { hasEventHeaders, parseBinaryEvent } from './binary-event.ts';
 import { skipBatch } from './copied-publish.ts';
@@ -62,19 +61,18 @@ function parseByType(
   }
   const contentType = UNTYPED.has(type) ? TEXT_TYPE : declared;
   builder.add({ body, contentType, isJson: false }, 'the message');
-  if (!context.query.raw) checkUntypedBody(body, contentType, builder.warnings);
+  if (!context.query.raw) checkUntypedBody(body, contentType);
   return { built: builder.finish(), options: {} };
 }
 
-/** Warns if a body stored as one text message is an envelope, and refuses a message object (SPEC IN4, IN24). */
-export function checkUntypedBody(body: Uint8Array, contentType: string, warnings: Warnings): void {
+/** Refuses an envelope or a message object that would be stored as one text message (SPEC IN4, IN24). */
+export function checkUntypedBody(body: Uint8Array, contentType: string): void {
   if (essence(contentType) !== 'text/plain') return;
   refuseMessageObject(body, 'the message');
   if (!isEnvelope(body)) return;
-  warnings.add(
-    'envelope_stored_as_text',
+  throw invalid(
     'Content-Type',
-    'the body was stored as one text message; send Content-Type: application/json to publish its "messages", or add ?raw=true',
+    'the body has "messages", but would be stored as one text message; send Content-Type: application/json to publish them, or add ?raw=true to store the text',
   );
 }
 

@@ -14,7 +14,7 @@ import type { SentHeaders } from '../../../core/log/deduplication-warnings.ts';
 import {
   checkHeaders,
   DEDUPLICATION_HEADER,
-  miscasedHeader,
+  misreadHeader,
   RESERVED_HEADERS,
 } from '../../../core/log/header-warnings.ts';
 import { markedField, markedText } from '../../../core/log/http-headers.ts';
@@ -116,7 +116,7 @@ export class PublishBuilder extends BatchBuilder {
   #addNow(input: MessageInput, fieldPath: string): void {
     const headers = this.#headersOf(input);
     if (headers !== undefined) {
-      if (!input.isCopied) refuse(miscasedHeader(headers.parsed, fieldPath));
+      if (!isVerbatim(this.#query)) refuse(misreadHeader(headers.parsed, fieldPath));
       checkHeaders(headers.parsed, fieldPath, this.warnings);
       this.#sentHeaders.push({ parsed: headers.parsed, fieldPath, fromHttp: this.#headers });
     }
@@ -155,6 +155,11 @@ export class PublishBuilder extends BatchBuilder {
       parsed: { ...own?.parsed, ...Object.fromEntries(added) },
     };
   }
+}
+
+/** A copy's headers were accepted before, and a raw request's may be its sender's own, so neither is refused for them. */
+export function isVerbatim({ copied, raw }: PublishQuery): boolean {
+  return copied === true || raw === true;
 }
 
 const NO_HEADERS: ReadonlyMap<string, string> = new Map();

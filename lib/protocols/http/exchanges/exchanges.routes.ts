@@ -8,8 +8,6 @@ import { listReadable } from '../../../services/access/readable-lists.ts';
 import {
   declareExchange,
   deleteExchange,
-  HIDES_SUPER_STREAM,
-  hiddenSuperStreamWarning,
   listExchanges,
   loadExchange,
 } from '../../../services/exchanges/exchanges.ts';
@@ -79,10 +77,8 @@ export const exchangeRoutes: readonly Route[] = [
     mayBeMissing: true,
     async handle({ principal, components, params, body, request }) {
       await checkExchange(request, params.exchange);
-      const declaration = { principal, settings: body };
+      const declaration = { principal, settings: body, checksName: true };
       const { created, entry } = await declareExchange(components, params.exchange, declaration);
-      const warning = await hiddenSuperStreamWarning(components, { created, entry });
-      if (warning) request.warnings.add(HIDES_SUPER_STREAM, 'exchange', warning);
       if (created)
         request.warnings.addAll(
           await checkNewResource(components, { kind: 'exchanges', name: entry.name }),

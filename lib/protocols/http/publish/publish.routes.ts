@@ -4,13 +4,14 @@ import * as z from 'zod';
 import { permits } from '../../../core/access/permission.ts';
 import type { PublisherEntry } from '../../../ports/log-store.ts';
 import { authorizeCreate } from '../../../services/access/authorize.ts';
+import { checkDeduplication } from '../../../services/publish/check-deduplication.ts';
 import { isFirstPublish, publishMessages } from '../../../services/publish/publish-messages.ts';
 import { listPublishers, showPublisher } from '../../../services/publish/show-publishers.ts';
 import { refuse } from '../../../services/shared/log-error.ts';
 import { checkPublishedStream } from '../../../services/streams/check-settings.ts';
 import { COPY_OPTIONS } from '../body/copied-publish.ts';
 import { parsePublish } from '../body/parse-publish.ts';
-import { unusedDelay } from '../body/publish-builder.ts';
+import { isVerbatim, unusedDelay } from '../body/publish-builder.ts';
 import { mergeOptions, publishQuerySchema, publishRequest } from '../body/publish-options.ts';
 import { readBody } from '../body/read-body.ts';
 import { keySources, requestIdempotency } from '../body/request-idempotency.ts';
@@ -75,6 +76,8 @@ export const publishRoute = defineRoute({
       const idempotency = requestIdempotency(built, keySources(headers, query, options));
       const publish = publishRequest({ stream, create, idempotency }, built, options);
       if (built.delayed.length === 0) refuse(unusedDelay({ headers, query }));
+      if (!isVerbatim(query))
+        await checkDeduplication(request.components, { name: stream, create }, built.sentHeaders);
       const result = await publishMessages(request.components, publish);
       if (create && isFirstPublish(result))
         request.warnings.addAll(await checkPublishedStream(request.components, stream));

@@ -15,6 +15,7 @@ import type { Fields } from '../../../core/values/field-table.ts';
 import { authorizeQueue } from '../../../services/access/authorize.ts';
 import { listReadableQueues } from '../../../services/access/readable-lists.ts';
 import { checkNewQueue } from '../../../services/policies/check-shadows.ts';
+import { checkDeduplication } from '../../../services/publish/check-deduplication.ts';
 import {
   extendInQueue,
   leaveQueue,
@@ -33,6 +34,7 @@ import { describeQueueRetention } from '../../../services/queues/queue-retention
 import { planQueueChange } from '../../../services/removals/plan-changes.ts';
 import { queueNotFound, refuse } from '../../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
+import { isVerbatim } from '../body/publish-builder.ts';
 import { publishExchangeQuerySchema } from '../body/publish-options.ts';
 import { takeRoutedPublish } from '../exchanges/exchange-publish.routes.ts';
 import { errorCounts, receiveQuerySchema } from '../groups/claim.schemas.ts';
@@ -285,6 +287,8 @@ export const queueRoutes: readonly Route[] = [
     handle: ({ principal, request, components, params: { queue }, query }) =>
       takeRoutedPublish(request, query, async (publish, built) => {
         refuse(publish.unlessDelayed);
+        if (!isVerbatim(query))
+          await checkDeduplication(components, { name: queue }, built.sentHeaders);
         const published = await publishToQueue(components, {
           queue,
           principal,

@@ -116,7 +116,7 @@ async function publish(request: FastRequest, body: Uint8Array, options: HttpOpti
 function parseBody(body: Uint8Array, contentType: string, warnings: Warnings): BuiltBatch {
   if (contentType === MESSAGES_TYPE)
     return parseBinaryBatch(body, new PublishBuilder({ warnings })).built;
-  checkUntypedBody(body, contentType, warnings);
+  checkUntypedBody(body, contentType);
   return { batch: bodyBatch(body, contentType), messageIds: [], delayed: [] };
 }
 
