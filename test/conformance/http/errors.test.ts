@@ -263,6 +263,7 @@ const NOT_BUILT: readonly ErrorCode[] = [
   'schedule_not_found',
   'super_stream_not_found',
   'no_route',
+  'idempotency_key_reused',
   'not_supported',
   'queue_full',
   'too_many_destinations',

@@ -119,7 +119,10 @@ describe('a filter value', () => {
     ['', 'foo', 0],
   ] as const)('F1 F2: %j against the filter %j: %d', async ([value, filter, count], { api }) => {
     await createStream(api);
-    await publishAll(api, [valued(value)]);
+    // Only a copy or a broker's protocol can store a value with spaces around it.
+    await api.call('POST /v1/streams/s/messages?copied=true&publisher=p&publishing_id=1', {
+      body: { messages: [{ text: '', ...valued(value) }] },
+    });
 
     expect(await filteredOffsets(api, { filter })).toHaveLength(count);
   });
