@@ -1,6 +1,6 @@
 /** The digests of idempotency keys are stored, so they never change. */
 import { expect, test } from 'vitest';
-import { digestOf } from '../../lib/services/publish/message-digest.ts';
+import { digestOf } from '../../lib/protocols/http/body/message-digest.ts';
 
 const record = (body, key?, routingKey?) => ({
   contentType: 'text/plain',

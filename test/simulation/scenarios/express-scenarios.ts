@@ -7,7 +7,7 @@ import { readPages } from './read-pages.ts';
 import { named, type Scenario } from './scenario.ts';
 import type { Stage } from './stage.ts';
 import { writeUnnamed as unnamed, writeSlowly } from './write-unnamed.ts';
-import { writeKeys } from './write-values.ts';
+import { writeRepeats } from './write-values.ts';
 
 function switchClass(stage: Stage): Promise<void> {
   const storage_class = stage.chance.percent(60) ? 'express' : 'standard';
@@ -78,7 +78,7 @@ export const EXPRESS_SCENARIOS: readonly Scenario[] = [
     pauseMsEnd: 400,
     cast: [
       { work: unnamed, clients: 3, rounds: 20 },
-      { work: writeKeys, clients: 2, rounds: 20 },
+      { work: writeRepeats, clients: 2, rounds: 20 },
       { work: writeSlowly, clients: 1, rounds: 3 },
       { work: maintain, clients: 1, rounds: 10 },
       { work: flushNow, clients: 1, rounds: 10 },

@@ -27,6 +27,8 @@ const TTL_PAUSE_MS_END = 3 * 3_600_000;
 
 export const writeValues = (stage: Stage) => write(stage, request, 'call');
 export const writeKeys = (stage: Stage) => write(stage, keyedRequest, 'call');
+/** None of these is refused. */
+export const writeRepeats = (stage: Stage) => write(stage, repeatingRequest, 'call');
 export const writeBatches = (stage: Stage) => write(stage, keyedBatch, 'call');
 /** These stall between their reads and their commit. */
 export const writeValuesSlowly = (stage: Stage) => write(stage, request, 'callSlow');
@@ -52,23 +54,24 @@ function request(stage: Stage): Request {
   return { stream: stage.stream(), count, values, timeMs: stage.nowMs() };
 }
 
-function keyedRequest(stage: Stage): Request {
+function repeatingRequest(stage: Stage, digestOf = () => 0): Request {
   const { values, ...rest } = request(stage);
-  const { chance } = stage;
   const keys = values.flatMap((key, index) =>
-    key === undefined ? [] : { index, key, digest: someDigest(stage) },
+    key === undefined ? [] : { index, key, digest: digestOf() },
   );
-  const isWhole = keys.length === 0 || chance.percent(20);
+  const isWhole = keys.length === 0 || stage.chance.percent(20);
   const idempotency = isWhole
-    ? { kind: 'request', key: keys[0]?.key ?? 'A', digest: someDigest(stage) }
+    ? { kind: 'request', key: keys[0]?.key ?? 'A', digest: digestOf() }
     : { kind: 'messages', keys };
-  const onReuse = chance.percent(30) ? 'keep_first' : undefined;
-  return { ...rest, idempotency: { ...idempotency, onReuse } };
+  return { ...rest, idempotency };
 }
 
-/** Most messages with one key are the same. */
-function someDigest({ chance }: Stage): number {
-  return chance.percent(15) ? 1 : 0;
+/** Some messages differ from the others with their key. */
+function keyedRequest(stage: Stage): Request {
+  const { chance } = stage;
+  const { idempotency, ...rest } = repeatingRequest(stage, () => (chance.percent(15) ? 1 : 0));
+  const onReuse = chance.percent(30) ? 'keep_first' : undefined;
+  return { ...rest, idempotency: { ...idempotency, onReuse } };
 }
 
 /** At first most keys are new, so that spills overlap. Later batches repeat the keys of those spills. */

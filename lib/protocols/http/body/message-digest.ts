@@ -1,7 +1,7 @@
 /** The digests by which a repeat is told from another message with the same idempotency key (SPEC M16). They are stored. */
 
 import { crc32 } from 'node:zlib';
-import type { WireRecord } from '../../wire/record.ts';
+import type { WireRecord } from '../../../wire/record.ts';
 
 const NO_BYTES = new Uint8Array();
 
