@@ -76,8 +76,8 @@ export function Editor(props: EditorProps): VNode {
     if (!read.current) throw new Error('The form has not loaded yet.');
     return read.current(values);
   };
-  const run = (values: Values, { acceptLoss }: Controls) =>
-    props.save(bodyFrom(values) as never, values['name'] ?? '', { acceptLoss });
+  const run = (values: Values, _: Controls, consent: ConsentOptions) =>
+    props.save(bodyFrom(values) as never, values['name'] ?? '', consent);
   const check = async (values: Values): Promise<Checked> =>
     await cautionsOf(props.preview?.(bodyFrom(values) as never, values['name'] ?? ''));
   return (
@@ -172,7 +172,7 @@ export function Delete({
   next?: string;
   children: Children;
 }): VNode {
-  const run = async (_: Values, { acceptLoss }: Controls) => {
+  const run = async (_values: Values, _controls: Controls, { acceptLoss }: ConsentOptions) => {
     await resource.delete(acceptLoss ? { acceptLoss } : {});
     if (next) navigate(next);
     return `Deleted ${name}.`;

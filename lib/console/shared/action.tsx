@@ -2,6 +2,7 @@
 
 import { type ComponentChildren as Children, Fragment, type VNode } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { ConsentOptions } from '../../client/connect.ts';
 import { withoutHttpAdvice } from '../../reports/loading.ts';
 import { count } from '../../reports/units.ts';
 import { asFields } from '../../wire/fields.ts';
@@ -14,8 +15,6 @@ import { events, refresh, TARGET } from './session.ts';
 export interface Controls {
   /** Aborts when the dialog closes. */
   readonly signal: AbortSignal;
-  /** The user has accepted that the change removes or repeats messages. */
-  readonly acceptLoss: boolean;
   /** `outcome` is the confirmation if the run stops here. */
   onProgress(messages: number, outcome?: string): void;
 }
@@ -27,7 +26,7 @@ export interface Checked {
 }
 
 /** Returns the confirmation to show. */
-type Run = (values: Values, controls: Controls) => Promise<string>;
+type Run = (values: Values, controls: Controls, consent: ConsentOptions) => Promise<string>;
 
 export interface Previewed {
   readonly content: Children;
@@ -227,7 +226,7 @@ async function untilStopped(
     setProgress(messages);
   };
   try {
-    return await run(values, { signal, acceptLoss, onProgress });
+    return await run(values, { signal, onProgress }, { acceptLoss });
   } catch (error) {
     if (error !== signal.reason) throw error;
     return `Stopped. ${latest}`;
