@@ -198,6 +198,23 @@ describe('a new group with the target of another', () => {
     expect((await send(api, 'POST /v1/definitions', renamed(fields))).status).toBe(200);
   });
 
+  local('GS4: is counted over the partitions of a super stream', async () => {
+    const push = pushing({});
+    const groups = '/v1/super-streams/ss/groups';
+    await push.request('PUT /v1/super-streams/ss', { partitions: 2 });
+    await push.request(`PUT ${groups}/g`);
+    await push.request(`PUT ${groups}/g/push`, HOOK);
+    await push.publish('/v1/streams/ss-0', 'a', 'b');
+    await push.publish('/v1/streams/ss-1', 'c');
+    await push.pass(1_000);
+    const refused = { repeats: [{ kind: 'super_stream', name: 'ss', group: 'new', messages: 3 }] };
+
+    const document = renamed({ stream: undefined, super_stream: 'ss' });
+    expect(await send(push.api, 'POST /v1/definitions', document)).toMatchObject(refused);
+    await push.request(`PUT ${groups}/new`);
+    expect(await send(push.api, `PUT ${groups}/new/push`, HOOK)).toMatchObject(refused);
+  });
+
   local('GS4: is not refused if the other group has delivered nothing', async () => {
     const push = pushing({});
     await push.request(`PUT ${STREAM}`);
