@@ -60,7 +60,7 @@ export const CHECKS: readonly Check[] = [
     hint: "Early releases of Node 26 store part of such a body. Let Lambda update the functions' runtime.",
     async run({ target, stream }) {
       const frame = zstdCompressSync('one line of a log\n'.repeat(100));
-      const headers = { 'content-type': 'text/plain', 'content-encoding': 'zstd' };
+      const headers = { 'content-type': 'application/octet-stream', 'content-encoding': 'zstd' };
       const body = Buffer.concat([frame, frame.subarray(0, -1)]);
       const { status } = await target
         .request(`POST ${stream}/messages`, { headers, body })
