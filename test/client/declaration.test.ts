@@ -308,7 +308,7 @@ describe('a message', () => {
         key: 'k',
         routing_key: 'a.b',
         content_type: 'text/csv',
-        headers: { 'x-stream-filter-value': 'a, b' },
+        headers: { 'x-geo-lat': 1 },
       };
 
       const taken = await TAKERS[taker](client, message, onWarning);
@@ -317,7 +317,7 @@ describe('a message', () => {
       ).rejects.toThrow('unknown message option "header"');
 
       expect(taken).toMatchObject({ routingKey: 'a.b', contentType: 'text/csv' });
-      expect(warnings).toEqual([expect.stringContaining('no filter matches a value with spaces')]);
+      expect(warnings).toEqual([expect.stringContaining('no geo filter matches')]);
     },
   );
 

@@ -185,6 +185,14 @@ export function testAwsFunctions(python: Python, client: () => Client): void {
     ]);
   });
 
+  test('M17: a repeat that differs from the first event does not fail the function', async () => {
+    const event = { id: 'one', source: 'payments', 'detail-type': 'Paid', detail: { try: 1 } };
+    await broughtIn('differing', event);
+    const stored = await broughtIn('differing', { ...event, detail: { try: 2 } });
+
+    expect(stored.map((message) => message.json())).toEqual([event]);
+  });
+
   test('a record of another source fails the function, with the fix', async () => {
     const event = { Records: [{ eventSource: 'aws:kinesis' }] };
     const program = start('import from_aws\nfrom_aws.handler(event, None)', event, { STREAM: 's' });
