@@ -33,7 +33,11 @@ const definitions = {
   streams: [{ name: 'accounts' }],
   groups: MODELS.map((name) => ({ stream: 'accounts', name, ...settings })),
 };
-const varve = new Varve(stack, 'Varve', { stage: 'ledger', emulator, definitions });
+// A new model gets the events that the function has already seen for the others.
+const acceptLoss = Object.fromEntries(
+  MODELS.map((name) => [`accounts/${name}`, { start: 'first' }]),
+);
+const varve = new Varve(stack, 'Varve', { stage: 'ledger', emulator, definitions, acceptLoss });
 for (const group of MODELS) varve.push({ stream: 'accounts', group }, balances);
 
 new CfnOutput(stack, 'Table', { value: table.tableName });

@@ -330,6 +330,22 @@ describe('varve dev', { timeout: 90_000 }, () => {
     await prints('returned "billed"');
   });
 
+  test('DV1 T61: applies a saved limit that removes messages', async () => {
+    const own = `http://127.0.0.1:${await freePort(0)}`;
+    const { prints, save } = dev(own, 'h.js=orders/billing', {
+      'h.js': `export const handler = () => 'billed';`,
+    });
+    await prints('Ctrl-C');
+    const jobs = connect({ url: own }).queue('jobs');
+    await jobs.declare();
+    await jobs.publish([{ text: 'a' }, { text: 'b' }]);
+
+    save('varve.yaml', 'queues: [{ name: jobs, max_length: 1 }]');
+    await prints('applied varve.yaml');
+
+    expect(await jobs.describe()).toMatchObject({ depth: 1 });
+  });
+
   test('DV1: a saved varve.yaml is not applied to a running server', async () => {
     const { prints, save, stop } = dev(url, 'h.js=unwatched', {
       'h.js': 'export function handler() {}',

@@ -80,3 +80,18 @@ test('P8 LR2: a write acknowledged by one server reaches readers and followers o
 
   expect(followed).toEqual(Array.from({ length: 40 }, (_, n) => String(n)));
 });
+
+test('T57: a server refuses to remove the messages that another has stored', async () => {
+  const [writer, other] = [0, 1].map((index) => connect({ url: urlOf(index) }));
+  await writer.queue('limited').declare();
+  await writer.queue('limited').publish([{ text: 'a' }, { text: 'b' }, { text: 'c' }]);
+  const policy = { pattern: '^limited$', definition: { 'max-length': 1 } };
+  const refused = { code: 'would_remove', details: { removals: { resources: [{ messages: 2 }] } } };
+
+  await expect(other.queue('limited').update({ maxLength: 1 })).rejects.toMatchObject(refused);
+  await expect(other.policy('cap').set(policy)).rejects.toMatchObject(refused);
+  expect(await writer.queue('limited').describe()).toMatchObject({ depth: 3 });
+
+  const updated = await other.queue('limited').update({ maxLength: 1 }, { acceptLoss: true });
+  expect(updated).toMatchObject({ depth: 1 });
+});
