@@ -169,6 +169,7 @@ function Dialog(props: ActionProps & { onClose: () => void }): VNode {
         if (asFields(error)['code'] !== 'would_remove') throw error;
         const all = [...cautions, withoutHttpAdvice(error)];
         setChecked({ key: submitted, cautions: all, isLoss: true });
+        return undefined;
       },
     );
     if (detail === undefined) return;
