@@ -317,6 +317,31 @@ function testBeside() {
     });
   });
 
+  test('U1 C14 C15: a consumer keeps its key through both builds, until a seek on either', async () => {
+    const [old, current] = [older, newer].map(({ url }) => connect({ url }));
+    const consumer = { stream: 'selected', name: 'c' };
+    const publish = () =>
+      old.stream('selected').publish(
+        [...'ab'].map((key) => ({ key, text: key })),
+        { create: true },
+      );
+    const consume = (client, key) =>
+      Array.fromAsync(
+        client.consume({ ...consumer, key, stopWhenIdle: true }),
+        ({ count }) => count,
+      );
+
+    for (const client of [current, old, current]) {
+      await publish();
+      expect(await consume(client, 'a')).toEqual([1]);
+      await expect(consume(current, 'b')).rejects.toMatchObject({ code: 'selection_mismatch' });
+    }
+    await old.consumer(consumer).set(0);
+    const unaware = connect({ url: newer.url }).consumer(consumer);
+    await expect(unaware.ack(5)).rejects.toMatchObject({ code: 'cursor_required' });
+    expect(await consume(current, 'b')).toEqual([3]);
+  });
+
   test('U1: the audit finds nothing wrong with what both builds wrote', async () => {
     await Promise.all([older.end('SIGTERM'), newer.end('SIGTERM')]);
 

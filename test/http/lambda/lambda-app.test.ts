@@ -128,7 +128,7 @@ describe('LR3: an event stream', () => {
 
       await api.clock.advance(1);
       await done;
-      expect(stream.text).toMatch(/id: -1,0,0,\w{32}\ndata: \[DONE\]\n\n$/);
+      expect(stream.text).toMatch(/id: -1,0,0,\w{32},,\d+\ndata: \[DONE\]\n\n$/);
       expect(stream.ended).toBe(true);
     },
   );
@@ -144,7 +144,7 @@ describe('LR3: an event stream', () => {
     await done;
 
     expect(stream.text.match(/^event: batch$/gm)).toHaveLength(1);
-    expect(stream.text).toMatch(/id: 0,1,[0-9]+,\w{32}\ndata: \[DONE\]\n\n$/);
+    expect(stream.text).toMatch(/id: 0,1,[0-9]+,\w{32},,\d+\ndata: \[DONE\]\n\n$/);
   });
 
   test.for([
@@ -164,7 +164,7 @@ describe('LR3: an event stream', () => {
       await done;
       expect([stream.ended, stream.destroyed]).toEqual([true, false]);
       expect(stream.text.slice(-120)).toMatch(
-        /"next":1,"tail":3\}\n\nid: 0,1,[0-9]+,\w{32}\ndata: \[DONE\]\n\n$/,
+        /"next":1,"tail":3\}\n\nid: 0,1,[0-9]+,\w{32},,\d+\ndata: \[DONE\]\n\n$/,
       );
       expect(api.components.metrics.followers.value()).toBe(0);
       expect(api.clock.waiting()).toBe(0);

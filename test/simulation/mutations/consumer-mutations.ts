@@ -161,7 +161,9 @@ export const CONSUMER_MUTATIONS: readonly Mutation[] = [
     what: 'lets a commit replace the selection of another reader',
     scenario: 'resuming',
     seedsMax: 200,
-    patches: [always(ITEM, `\${isSame} OR \${hasNone}`)],
+    patches: [
+      { file: ITEM, find: `OR \${hasNone})`, replace: `OR \${hasNone} OR attribute_exists(#k))` },
+    ],
   },
   {
     name: 'selection-outlives-seek',
