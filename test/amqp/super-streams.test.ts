@@ -152,8 +152,8 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
   test('SS7: another exchange of its name is refused over HTTP, and otherwise keeps its meaning and outlives it', async () => {
     const { ch, call, contents } = await start({ store });
     expect(await call('PUT exchanges/clicks', { type: 'direct' })).toMatchObject({
-      status: 400,
-      field: 'exchange',
+      status: 409,
+      code: 'name_taken',
     });
     await call('POST definitions', { exchanges: [{ name: 'clicks', type: 'direct' }] });
     expect(await call('PUT exchanges/clicks', { type: 'direct' })).toMatchObject({ status: 200 });

@@ -72,7 +72,7 @@ export const exchangeRoutes: readonly Route[] = [
       (body) => accepted(parseExchange(body?.fields ?? {})).settings,
     ),
     response: upserted('exchange', exchange),
-    errors: [...STORE_ERRORS, 'forbidden', ...SETTING_ERRORS, 'settings_mismatch'],
+    errors: [...STORE_ERRORS, 'forbidden', ...SETTING_ERRORS, 'settings_mismatch', 'name_taken'],
     example: { body: '{"type":"topic"}' },
     mayBeMissing: true,
     async handle({ principal, components, params, body, request }) {
