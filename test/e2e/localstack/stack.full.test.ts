@@ -50,7 +50,8 @@ async function createStack(emulator: string, input: CreateStackInput): Promise<S
 
 test('CloudFormation creates the whole of varve template, with a table on demand', async () => {
   using folder = temporaryFolder();
-  const flags = [`--out=${folder.path}`, '--stage=app', '--param=schedules=false'];
+  const settings = ['--param=schedules=false', '--param=runtime=nodejs24.x'];
+  const flags = [`--out=${folder.path}`, '--stage=app', ...settings];
   await runScript(['lib/cli/varve.ts', 'template', ...flags]).result;
   const s3 = new S3Client({ ...ownerOf(endpoint), forcePathStyle: true });
   await s3.send(new CreateBucketCommand({ Bucket: 'code' }));
