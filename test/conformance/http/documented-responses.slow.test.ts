@@ -2,9 +2,11 @@
  * Checks real responses against the OpenAPI document: each status of each operation once, with all headers and
  * fields.
  */
+
 import { expect } from 'vitest';
 import { ROUTES } from '../../../lib/protocols/http/app.ts';
 import type { CallOptions } from '../../support/api.ts';
+import { readAnswer } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { CONSUMER_REQUESTS } from '../../support/consumers/consumer-requests.ts';
 import { EXAMPLE_ID, holdExample } from '../../support/delayed-steps.ts';
