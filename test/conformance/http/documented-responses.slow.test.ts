@@ -5,8 +5,7 @@
 
 import { expect } from 'vitest';
 import { ROUTES } from '../../../lib/protocols/http/app.ts';
-import type { CallOptions } from '../../support/api.ts';
-import { readAnswer } from '../../support/api.ts';
+import { type CallOptions, readAnswer } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { CONSUMER_REQUESTS } from '../../support/consumers/consumer-requests.ts';
 import { EXAMPLE_ID, holdExample } from '../../support/delayed-steps.ts';

@@ -240,7 +240,7 @@ test.each(OCCURRENCES)(
 
 /**
  * Oversized headers are rejected before they reach the application. The group errors need several requests to set
- * up: see group-responses, group-members, group-settling and push-targets.
+ * up: see group-responses, group-members, group-settling, push-targets and consent.
  */
 const ELSEWHERE: readonly ErrorCode[] = [
   'headers_too_large',
@@ -253,6 +253,7 @@ const ELSEWHERE: readonly ErrorCode[] = [
   'too_many_claims',
   'push_enabled',
   'push_not_found',
+  'would_remove',
 ];
 const NOT_BUILT: readonly ErrorCode[] = [
   'invalid_filter',

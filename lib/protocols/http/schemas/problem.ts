@@ -1,5 +1,7 @@
 /** The schema of error responses (RFC 9457). */
+
 import * as z from 'zod';
+import { removals, repeats } from '../removals/removal.schemas.ts';
 import { warningList } from '../shared/warnings.ts';
 import { lazy } from './lazy.ts';
 
@@ -89,6 +91,8 @@ function publishFields() {
 
 function adviceFields() {
   return {
+    removals: removals().optional().describe('With `would_remove`: what the change would remove.'),
+    repeats: repeats().optional().describe('With `would_remove`: what it would repeat.'),
     warnings: warningList().describe(
       'With `offset_trimmed`: `stream_restored`, if that led to the gap.',
     ),
