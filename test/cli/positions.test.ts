@@ -70,3 +70,19 @@ test('IN6: consumers seek warns of a future time, and prints the previous offset
 test('F11: the help of groups update says that -H replaces the filter', async () => {
   expect((await varve('groups update --help')).out).toMatch(/-H\s+replace\s+the\s+whole\s+filter/);
 });
+
+test('C15: read --consumer refuses another key, and prints the seek that allows it', async () => {
+  for (const key of ['a', 'b']) await varve(`publish keyed --create --key ${key} ${key}`);
+  expect((await varve('read keyed --consumer c --key a --raw')).out).toBe('a');
+
+  const { code, err } = await varve('read keyed --consumer c --key b');
+  expect([code, err]).toEqual([1, expect.stringContaining('varve consumers seek keyed c 2')]);
+
+  await varve('consumers seek keyed c 2');
+  await varve('publish keyed --key b later');
+  expect((await varve('read keyed --consumer c --key b --raw')).out).toBe('later');
+});
+
+test('O30: --before refuses a time in seconds', async () => {
+  expect(await varve('read s --newest 2 --before 1799388062')).toMatchObject({ code: 1, out: '' });
+});
