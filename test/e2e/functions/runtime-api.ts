@@ -33,7 +33,8 @@ export async function startRuntime(cwd, env) {
   await once(server, 'listening');
   const exited = new AbortController();
   const requests = on(server, 'request', { signal: exited.signal });
-  const child = spawn(process.execPath, ['--require', './no-native.cjs', 'package/index.mjs'], {
+  const args = ['--require', join(cwd, 'no-native.cjs'), 'package/index.mjs'];
+  const child = spawn(process.execPath, args, {
     cwd,
     stdio: ['ignore', 'inherit', 'inherit'],
     env: {
