@@ -342,6 +342,24 @@ function testBeside() {
     expect(await consume(current, 'b')).toEqual([3]);
   });
 
+  test('U1 O30 C14: after a repair, a time purges nothing, and a commit needs its source', async () => {
+    const varve = connect({ url: newer.url });
+    const [stream, queue] = [varve.stream('repaired'), varve.queue('timed')];
+    await queue.declare();
+    await queue.publish({ text: 'today' });
+    await stream.publish({ text: 'a' }, { create: true });
+    const [{ cursor }] = await Array.fromAsync(stream.pages());
+    await Promise.all([older.end('SIGTERM'), newer.end('SIGTERM')]);
+    expect(await audit('--repair')).toMatchObject({ code: 0 });
+    [older, newer] = await Promise.all([start(folder.path), start(ROOT)]);
+
+    const client = connect({ url: newer.url });
+    const consumer = client.consumer({ stream: 'repaired', name: 'c' });
+    await expect(client.queue('timed').purge({ before: Date.now() })).rejects.toThrow('a time');
+    await expect(consumer.ack(0)).rejects.toMatchObject({ code: 'cursor_required' });
+    expect(await consumer.ack(cursor)).toBe(1);
+  });
+
   test('U1: the audit finds nothing wrong with what both builds wrote', async () => {
     await Promise.all([older.end('SIGTERM'), newer.end('SIGTERM')]);
 
