@@ -148,7 +148,7 @@ describe('a raw body', () => {
   test.for([
     ['a form', 'application/x-www-form-urlencoded', 'a=1&b=%20'],
     ['no type', undefined, 'a=1&b=%20'],
-    ['text that looks like an envelope', undefined, '{"messages": []}'],
+    ['JSON that is no envelope', undefined, '{"messages": 2}'],
     ['nothing', undefined, ''],
     ['empty text', 'text/plain; charset=utf-8', ''],
   ] as const)(

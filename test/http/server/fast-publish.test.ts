@@ -49,7 +49,7 @@ function comparable({ head, body }: { readonly head: string; readonly body: stri
       .replace(/date: .*/, 'date')
       .split('\r\n')
       .sort(),
-    body: body.replace(/"(stream|source)_id":"[0-9a-f]{32}"/g, '"$1_id":"…"'),
+    body: body.replace(/"(stream_id|source_id|cursor)":"[^"]+"/g, '"$1":"…"'),
   };
 }
 
