@@ -14,18 +14,24 @@ interface Resolver {
 const stages = { type: 'string', usage: 'A file with your own stage settings' };
 const yes = { type: 'boolean', shortcut: 'y', usage: 'Remove settings without asking' };
 
-/** The plugin's additions to the commands of osls. */
+const READING = { options: { stages } };
+const CHANGING = { options: { stages, yes } };
+
+/** The plugin's additions to the commands of osls. The refused ones take the flags too, so that they get to say why. */
 export const OSLS_FLAGS = {
-  deploy: { options: { stages, yes } },
-  ...Object.fromEntries(
-    ['print', 'package', 'info', 'logs', 'metrics', 'invoke'].map((name) => [
-      name,
-      { options: { stages } },
-    ]),
-  ),
+  print: READING,
+  package: READING,
+  info: READING,
+  logs: READING,
+  metrics: READING,
+  invoke: READING,
+  deploy: { ...CHANGING, commands: { function: CHANGING } },
+  rollback: { ...CHANGING, commands: { function: CHANGING } },
+  remove: CHANGING,
 };
 
-const GOING_BACK = 'to go back, check out the earlier version or settings, and run osls deploy';
+const GOING_BACK =
+  'to go back, run varve deploy of the earlier version, or with the earlier settings';
 
 /** The commands that would change a stage without the checks of a deployment, each with the way to do it. */
 const UNGUARDED: Readonly<Record<string, string>> = {

@@ -57,9 +57,12 @@ async function serveStack(options: LocalOptions, signal: AbortSignal): Promise<v
   const { endpoint } = account;
   if (IS_CLONE) progress('building the functions');
   buildInClone();
-  progress(`deploying ${STACK}`);
-  // The HTTP API is not needed, and not every emulator has API Gateway v2.
-  await osls(['deploy'], endpoint, { param: { http_api: 'disabled' }, signal });
+  // A stage that the user has deployed keeps its settings.
+  if (stackOutput(await findStack(endpoint), 'TableName') === undefined) {
+    progress(`deploying ${STACK}`);
+    // The HTTP API is not needed, and not every emulator has API Gateway v2.
+    await osls(['deploy'], endpoint, { param: { http_api: 'disabled' }, signal });
+  }
   serve = await createFunctionUrl(endpoint);
   progress('calling the API');
   const response = await fetch(`${url}/v1/streams`, { signal });

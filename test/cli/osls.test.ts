@@ -1,25 +1,30 @@
 /** `npx osls` in the clone, as far as it needs no account. */
-import { writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { devNull } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { resolveDeployment } from '../../lib/deploy/deployment.ts';
+import { withStack } from '../../lib/deploy/stack.ts';
 import { runScript } from '../support/run-script.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { ENDPOINT } from './fake-account.ts';
 
 const STAGE = '--stage prod --region eu-west-1';
 
-function osls(command: string) {
-  return runScript(['node_modules/osls/bin/serverless.js', ...command.split(' ')], {
-    AWS_ENDPOINT_URL: ENDPOINT,
-    AWS_ACCESS_KEY_ID: 'a',
-    AWS_SECRET_ACCESS_KEY: 'b',
-    AWS_EC2_METADATA_DISABLED: 'true',
-    AWS_CONFIG_FILE: join(import.meta.dirname, 'aws-config.ini'),
-    AWS_SHARED_CREDENTIALS_FILE: devNull,
-  }).result;
-}
+const OSLS = 'node_modules/osls/bin/serverless.js';
+const ENV = {
+  AWS_ENDPOINT_URL: ENDPOINT,
+  AWS_ACCESS_KEY_ID: 'a',
+  AWS_SECRET_ACCESS_KEY: 'b',
+  AWS_EC2_METADATA_DISABLED: 'true',
+  AWS_CONFIG_FILE: join(import.meta.dirname, 'aws-config.ini'),
+  AWS_SHARED_CREDENTIALS_FILE: devNull,
+};
+
+const osls = (command: string) => runScript([OSLS, ...command.split(' ')], ENV).result;
 
 test("DR18: osls takes settings from --stages and --param, and the profile's region", async () => {
   using folder = temporaryFolder();
@@ -36,6 +41,24 @@ test("DR18: osls takes settings from --stages and --param, and the profile's reg
   });
 });
 
+test('DR18: osls packages the sources, whatever dist/ has', async () => {
+  const deployment = await resolveDeployment({ stage: 'prod', region: 'eu-west-1' }, {});
+  await withStack(deployment, async (cwd) => {
+    mkdirSync(join(cwd, 'dist/late'), { recursive: true });
+    for (const name of ['api.js', 'late/stale.cjs'])
+      writeFileSync(join(cwd, 'dist', name), 'stale');
+
+    await promisify(execFile)(process.execPath, [resolve(OSLS), 'package'], { cwd, env: ENV });
+
+    const archive = readFileSync(join(cwd, '.serverless/api.zip'), 'latin1');
+    expect(archive.match(/dist\/(?:api\.cjs|late\/stale)/g)).toEqual([
+      'dist/api.cjs',
+      'dist/api.cjs',
+    ]);
+    expect(readFileSync(join(cwd, 'dist/api.js'), 'utf8')).toContain('exports.handler');
+  });
+});
+
 const refusal = (reason: string) => ({ code: 2, output: expect.stringContaining(reason) });
 
 test.for([
@@ -49,10 +72,12 @@ test.for([
 
 test.for([
   ['remove', 'run npx varve remove'],
-  ['rollback --timestamp 1', 'to go back, check out'],
-  ['rollback function -f api --function-version 1', 'to go back, check out'],
+  ['rollback --timestamp 1', 'to go back, run varve deploy'],
+  ['rollback function -f api --function-version 1', 'to go back, run varve deploy'],
   ['deploy -f api', 'run osls deploy, which'],
   ['deploy --package out', 'without --package'],
 ])('DR19: osls %s is refused', async ([command, reason]) => {
-  expect(await osls(`${command} ${STAGE}`)).toEqual(refusal(reason));
+  expect(await osls(`${command} ${STAGE} --stages test/cli/stages-0.11.0.yml`)).toEqual(
+    refusal(reason),
+  );
 });

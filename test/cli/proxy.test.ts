@@ -12,6 +12,7 @@ import { needsProxy } from '../../lib/system/use-proxy.ts';
 import { runCli } from '../support/cli.ts';
 import { startProxy } from '../support/forward-proxy.ts';
 import { fullTest } from '../support/full-test.ts';
+import { runScript } from '../support/run-script.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
 const CHOSEN = { VARVE_USE_PROXY: '1' };
@@ -131,6 +132,19 @@ test('DR12: servers and handlers do not get the switch', () => {
   expect(['serve', 'dev', 'local', 'qualify'].filter((name) => needsProxy(name, env))).toEqual([
     'qualify',
   ]);
+});
+
+test("DR12: a command's child processes get Node's switch", async () => {
+  const program = `import { execFileSync } from 'node:child_process';
+    import { switchToProxy } from './lib/system/use-proxy.ts';
+    switchToProxy('deploy', process.env);
+    execFileSync(process.execPath, ['-p', 'process.env.NODE_USE_ENV_PROXY'], { stdio: 'inherit' });`;
+  const env = { ...CHOSEN, HTTP_PROXY: 'http://127.0.0.1:1' };
+
+  expect(await runScript(['--input-type=module', '-e', program], env).result).toEqual({
+    code: 0,
+    output: '1\n',
+  });
 });
 
 test.for([

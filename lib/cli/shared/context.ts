@@ -74,7 +74,8 @@ export class Context {
   async fetch(...request: Parameters<typeof fetch>): Promise<Response> {
     const { service } = this.address;
     if (!service) return fetch(...request);
-    this.#signedFetch ??= signerFor(service, this.options.profile, this.host.env);
+    const scope = { service, ...(this.stage && { region: this.stage.region }) };
+    this.#signedFetch ??= signerFor(scope, this.options.profile, this.host.env);
     return (await this.#signedFetch)(...request);
   }
 
@@ -200,17 +201,17 @@ export class Context {
 
 /** The AWS SDK is slow to load. */
 async function signerFor(
-  service: NonNullable<Address['service']>,
+  scope: { readonly service: NonNullable<Address['service']>; readonly region?: string },
   profile: string | undefined,
   env: NodeJS.ProcessEnv,
 ): Promise<typeof fetch> {
   const { signedFetch } = await import('../../client/aws.ts');
   const { proxyConfig } = await import('../../stores/aws/sdk/proxy-config.ts');
   const { credentials } = proxyConfig(env, profile);
-  if (credentials) return signedFetch({ service, credentials });
-  if (profile === undefined) return signedFetch({ service });
+  if (credentials) return signedFetch({ ...scope, credentials });
+  if (profile === undefined) return signedFetch(scope);
   const { defaultProvider } = await import('@aws-sdk/credential-provider-node');
-  return signedFetch({ service, credentials: defaultProvider({ profile }) });
+  return signedFetch({ ...scope, credentials: defaultProvider({ profile }) });
 }
 
 async function warningsIn(response: Response): Promise<readonly Warning[]> {

@@ -30,7 +30,11 @@ test.skipIf(isUnavailable(LAST_RELEASE)).for(IS_FULL ? ['osls', 'varve'] : ['osl
     const run = (program: string, command: string, ...more: string[]) =>
       runScript(
         [program, ...command.split(' '), ...more, '--stage', `by-${tool}`, '--region', REGION],
-        { ...ownerEnvironment(endpoint), SLS_AWS_MONITORING_FREQUENCY: '200' },
+        {
+          ...ownerEnvironment(endpoint),
+          AWS_REGION: undefined,
+          SLS_AWS_MONITORING_FREQUENCY: '200',
+        },
       ).result;
     const resources = async () => {
       const found = await new CloudFormation(ownerOf(endpoint)).describeStackResources({

@@ -124,7 +124,10 @@ test('with AWS_ENDPOINT_URL, only the run that created the stack removes it', as
   const guest = start();
   await publish(await guest.printed(LISTENS));
 
-  expect((await guest.interrupt()).code).toBe(0);
+  expect(await guest.interrupt()).toEqual({
+    code: 0,
+    output: expect.not.stringContaining('deploying'),
+  });
   expect(await (await publish(url)).json()).toMatchObject({ start: 1 });
   expect((await creator.interrupt()).code).toBe(0);
   expect(await findStack(emulator.url)).toBeUndefined();
