@@ -94,7 +94,7 @@ test.for([
 
     expect(code).toBe(1);
     expect(err).toMatch(
-      /row 5: .*"7" already names a different message.*add --keep-first\. So far: 2 stored, 1 duplicates, through row 4/,
+      /row 5: .*"7" already names a different message.*add --keep-first\. So far: 2 stored, 1 duplicates, through row 4\. .*send the corrected input again/,
     );
     expect(err).not.toMatch(/keepFirst|keep_first/);
     expect(await varve(`${command} --keep-first`, rows)).toMatchObject({

@@ -54,6 +54,21 @@ test.for([
   },
 );
 
+test('M20: a named publisher goes on if an attempt with a lost response stored the others', async () => {
+  const rig = await start();
+  const reused = [{ index: 1, idempotency_key: 'k' }];
+  // An instance of 0.12.0 takes the second message for a duplicate, and the next one refuses it.
+  rig.via = async (pass) => {
+    if (rig.posts.length === 2) return problem(409, { ...REFUSED, reused });
+    const reply = await pass();
+    return rig.posts.length === 1 ? undefined : reply;
+  };
+  const publisher = rig.stream.publisher({ name: 'p' });
+  const results = await times(2, (at) => publisher.publish(at ? keyed('k', 'b') : { text: 'a' }));
+
+  expect(results).toMatchObject([{ outcome: 'duplicate' }, { code: REFUSED.code }]);
+});
+
 test('M17: keepFirst is sent only after a refusal', async () => {
   const rig = await start({ retry: { attempts: 1 } });
   const publisher = rig.stream.publisher({ keepFirst: true });

@@ -6,6 +6,16 @@ import { type ErrorDetails, LogError } from '../shared/log-error.ts';
 
 const CODE = 'idempotency_key_reused';
 
+const FOR_MESSAGES = {
+  fix: 'send it again with a key of its own for each different message',
+  hint: 'if a retry can differ from its first attempt, add ?keep_first=true',
+};
+/** The two requests can share messages, so a new key would repeat those, and keeping the first would drop the others. */
+const FOR_REQUEST = {
+  fix: 'send only what the first one lacked, with a new key; if a retry can have other messages, give each message its own key instead',
+  hint: 'to drop everything in this request as a duplicate, add ?keep_first=true',
+};
+
 interface Routing {
   /** Names a destination that refused. */
   readonly refuser?: string;
@@ -20,14 +30,15 @@ export function keysReused(
   { refuser, isPartial = false, details }: Routing = {},
 ): LogError {
   const place = refuser === undefined ? '' : `${refuser}: `;
+  const advice = reused[0]?.index === undefined ? FOR_REQUEST : FOR_MESSAGES;
   const fix = isPartial
     ? 'other destinations have stored their share, so publish only what is missing, directly to the one that refused it'
-    : 'nothing of this request was stored, so send it again with a key of its own for each different message';
+    : `nothing of this request was stored, so ${advice.fix}`;
   return new LogError(`${place}${problemOf(reused)}; ${fix}`, {
     code: CODE,
     details: { ...details, field: fieldOf(reused), reused: serializeReused(reused) },
     sideEffects: isPartial ? 'possible' : 'none',
-    hint: 'if a retry can differ from its first attempt, add ?keep_first=true',
+    hint: advice.hint,
   });
 }
 

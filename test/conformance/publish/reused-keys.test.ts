@@ -285,3 +285,18 @@ describe('with several destinations', () => {
     },
   );
 });
+
+test('M16: the refusal of a batch that has grown advises neither a loss nor a repeat', async ({
+  api,
+}) => {
+  const publish = (...texts) =>
+    api.call('POST /v1/streams/outbox/messages?create=true', {
+      headers: OWN,
+      body: { messages: texts.map((text) => ({ text })) },
+    });
+  await publish('a', 'b');
+
+  expect((await publish('a', 'b', 'c')).json()['detail']).toMatch(
+    /send only what the first one lacked.*each message its own key.*to drop everything in this request/,
+  );
+});
