@@ -1,5 +1,7 @@
 /** A retry makes the waiting messages of a group or queue due now, and they can be counted by error. */
+
 import { describe, expect, vi } from 'vitest';
+import { Nack } from '../../../lib/client/connect.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { clientOf, fetchOf } from '../../support/client/client-api.ts';
 import {
@@ -227,33 +229,30 @@ describe.each(STORES)('%s', (store) => {
     });
 
     test.for([false, true])(
-      'S42 K24: a worker records each reason (the service refuses `reasons`: %s)',
+      'S42 K24: a worker records each reason (the service refuses their delay: %s)',
       async (isRefused, { api }) => {
         await open(api, path, { count: 5 });
         const nacks = [];
         const client = clientOf(api, {
+          onWarning() {},
           fetch(url, init) {
-            if (!`${url}`.endsWith('/nack')) return fetchOf(api)(url, init);
-            const body = Buffer.from(init.body).toString();
-            nacks.push(body);
-            return fetchOf(api)(url, {
-              ...init,
-              body: Buffer.from(isRefused ? body.replace('"reasons"', '"unknown"') : body),
-            });
+            if (`${url}`.endsWith('/nack')) nacks.push(init.body);
+            return fetchOf(api)(url, init);
           },
         });
         const receiver = path === QUEUE ? client.queue('q') : client.stream('s').group('g');
         const stop = new AbortController();
         let failures = 0;
         const onFailure = () => ++failures === 5 && stop.abort();
-        const fail = ({ offset }) => Promise.reject(new Error(`job ${offset}`));
+        const fail = ({ offset }) =>
+          Promise.reject(new Nack(`job ${offset}`, isRefused ? { delay: 'soon' } : {}));
 
         await withBackOff(
           api,
           receiver.work(fail, { concurrency: 5, onFailure, signal: stop.signal }),
         );
 
-        expect(nacks).toHaveLength(isRefused ? 6 : 2);
+        expect(nacks).toHaveLength(isRefused ? 4 : 2);
         for (const offset of range(0, 5))
           expect(await retry(api, path, { reason: `job ${offset}` })).toMatchObject({ retried: 1 });
       },
