@@ -6,7 +6,7 @@ export interface Cursor {
   readonly offset: number;
   /** No message below the offset was later than this, and none that a restore lets in can be as early. */
   readonly timeMs?: number | undefined;
-  /** That of the consumer whose stored offset the read started at (SPEC C8). */
+  /** That of the consumer whose stored offset the read, or one that it continues, started at (SPEC C8). */
   readonly generation?: number | undefined;
   /** The hash of the key and filter with which a consumer read (SPEC C15). */
   readonly selection?: number | undefined;
@@ -34,4 +34,18 @@ export function parseCursor(value: unknown): Cursor | undefined {
     return undefined;
   const [offset = 0, timeMs, generation, selection] = numbers;
   return { sourceId: match.at(-1) ?? '', offset, timeMs, generation, selection };
+}
+
+/**
+ * The generation of a page from `sourceId` that continues a cursor. A negative one is an offset that the reader had
+ * reached, which a restore may have taken back.
+ */
+export function continuedGeneration(
+  before: Cursor | undefined,
+  sourceId: string,
+  wentBack = false,
+): number | undefined {
+  if (before?.generation === undefined) return undefined;
+  const isRestored = wentBack || before.sourceId !== sourceId;
+  return isRestored ? Math.max(before.generation, 0) : before.generation;
 }

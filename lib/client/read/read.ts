@@ -3,7 +3,7 @@
  * duplicating or skipping messages.
  */
 
-import { type Cursor, parseCursor, writeCursor } from '../../wire/cursor.ts';
+import { type Cursor, continuedGeneration, parseCursor, writeCursor } from '../../wire/cursor.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import { READ_LIMIT_MAX } from '../../wire/request-limits.ts';
 import type { DateLike } from '../publish/outgoing-delay.ts';
@@ -27,7 +27,7 @@ export interface StartOptions extends ReadFilterOptions {
   readonly newest?: number;
   /** Reads as this consumer: without `from` it starts at the offset that is stored for it. */
   readonly consumer?: string;
-  /** Before reading, advances the consumer's stored offset to this `cursor` of a page, or to this offset. */
+  /** Before reading, advances the consumer's stored offset to this `cursor` of a page or message, or to this offset. */
   readonly commit?: number | string;
   /** For an offset in `commit`: the `generation` of its page. */
   readonly generation?: number;
@@ -81,7 +81,7 @@ interface ReadsAhead {
 export type LoadPage = (query: PageQuery, signal: AbortSignal) => Promise<Page>;
 
 /** Advanced before a message is yielded, so a reconnect never repeats it. */
-export interface ReadCursor {
+export interface ReadCursor extends Pick<Cursor, 'generation' | 'selection'> {
   /** Undefined to start at the consumer's stored offset. */
   from: number | string | undefined;
   /** Undefined until the first response. */
@@ -137,9 +137,12 @@ export function pageQuery(
   };
 }
 
-function positionOf({ from, sourceId, timeMs }: ReadCursor): PageQuery['from'] {
+/** Only the first request has a consumer's generation and selection, so that all readers share the URLs of later pages. */
+function positionOf(cursor: ReadCursor): PageQuery['from'] {
+  const { from, streamId, sourceId, timeMs, generation, selection } = cursor;
   if (typeof from !== 'number' || sourceId === undefined || timeMs === undefined) return from;
-  return writeCursor({ sourceId, offset: from, timeMs });
+  const reader = streamId === undefined && { generation, selection };
+  return writeCursor({ sourceId, offset: from, timeMs, ...reader });
 }
 
 export function firstQuery(options: ReadOptions): PageQuery {
@@ -213,7 +216,7 @@ function continued(before: Cursor | undefined, page: Page): Cursor {
   const { generation, selection, ...place } = cursorOf(page);
   return {
     ...place,
-    generation: generation ?? before?.generation,
+    generation: generation ?? continuedGeneration(before, place.sourceId),
     selection: selection ?? before?.selection,
   };
 }

@@ -2,8 +2,8 @@
  * The cursors of a client's readers. An ack takes the parts of its consumer's reader, so that it can neither undo a
  * rewind nor pass a restore point, and stores that reader's selection (SPEC C8, C12, C15).
  */
-import type { Cursor } from '../../wire/cursor.ts';
-import type { ReportsGeneration } from './read.ts';
+import { type Cursor, parseCursor, writeCursor } from '../../wire/cursor.ts';
+import type { ReportsGeneration, StartOptions } from './read.ts';
 
 export interface Reader {
   readonly key: string;
@@ -14,11 +14,24 @@ export interface Reader {
   reached?: Cursor | undefined;
 }
 
+type ReaderOptions = Pick<StartOptions, 'stream' | 'consumer' | 'commit' | 'generation'>;
+
 type Items<Item> = AsyncGenerator<Item, void, void>;
 
 const ENDED_MAX = 1_000;
 
 const keyOf = (stream: string, consumer: string) => JSON.stringify([stream, consumer]);
+
+/** The cursor of a message has no generation or selection, so its commit takes those of the reader, as an ack does. */
+function completedCommit(options: ReaderOptions, reader: Reader | undefined): Cursor | undefined {
+  const cursor = parseCursor(options.commit);
+  if (cursor === undefined) return undefined;
+  return {
+    ...cursor,
+    generation: cursor.generation ?? options.generation ?? reader?.generation,
+    selection: cursor.selection ?? reader?.selection,
+  };
+}
 
 export class RunningReaders {
   readonly #readers = new Set<Reader>();
@@ -49,17 +62,21 @@ export class RunningReaders {
   }
 
   /** Starts a reader, and tracks its generation. */
-  run<Item, Options extends { readonly stream: string; readonly consumer?: string }>(
+  run<Item, Options extends ReaderOptions>(
     options: Options,
     start: (options: Options & ReportsGeneration) => Items<Item>,
   ): Items<Item> {
     const { stream, consumer } = options;
     if (consumer === undefined) return start({ ...options, onCursor: this.#sourceWatcher(stream) });
-    const reader: Reader = { key: keyOf(stream, consumer), stream };
-    const onGeneration = (generation: number) => {
-      reader.generation = generation;
+    const commit = completedCommit(options, this.latest(stream, consumer));
+    // If its first request fails, the next reader needs these for the same commit.
+    const { generation, selection } = commit ?? {};
+    const reader: Reader = { key: keyOf(stream, consumer), stream, generation, selection };
+    const onGeneration = (stated: number) => {
+      reader.generation = stated;
     };
     const onCursor = (cursor: Cursor): void => {
+      if (reader.reached === undefined) reader.generation = cursor.generation ?? reader.generation;
       const isRestored =
         reader.reached !== undefined && reader.reached.sourceId !== cursor.sourceId;
       // A negative generation is an offset that the reader had reached, which the restore may have taken back.
@@ -68,7 +85,8 @@ export class RunningReaders {
       reader.selection = cursor.selection ?? reader.selection;
       reader.reached = cursor;
     };
-    return this.#tracked(reader, start({ ...options, onGeneration, onCursor }));
+    const completed = { ...options, ...(commit && { commit: writeCursor(commit) }) };
+    return this.#tracked(reader, start({ ...completed, onGeneration, onCursor }));
   }
 
   /** A follower reports its source with every event, so only a change counts. */

@@ -121,6 +121,105 @@ test('O27: the client continues after a message or a page, and commits any page'
   ).toBe(9);
 });
 
+test('O27 C15: a page that continues a cursor keeps its selection', async ({ api }) => {
+  await publishKeys(api);
+  const first = await read(api, 'consumer=c&key=a&limit=1');
+  const rest = await read(api, `from=${first.cursor}&key=a`);
+  expect(await ack(api, 'c', rest.cursor)).toMatchObject({ next: 9 });
+
+  expect(await read(api, 'consumer=c&key=b')).toMatchObject(MISMATCH);
+  expect(await read(api, 'consumer=c&key=a')).toMatchObject({ next: 9 });
+});
+
+test.for(['key=b', ''])(
+  'O27 C15: a cursor that is continued with "%s" cannot be committed for its first key',
+  async (other, { api }) => {
+    await publishKeys(api);
+    const first = await read(api, 'consumer=c&key=a&limit=1');
+    await ack(api, 'c', first.cursor);
+    const rest = await read(api, `from=${first.cursor}&${other}`);
+
+    expect(rest.next).toBe(9);
+    expect(await ack(api, 'c', rest.cursor)).toMatchObject(MISMATCH);
+  },
+);
+
+test.for([
+  ['from and commit', ({ cursor }) => `consumer=c&from=${cursor}&commit=${cursor}`],
+  ['from', ({ cursor }) => `from=${cursor}`],
+  ['commit', ({ cursor, next }) => `consumer=c&from=${next}&commit=${cursor}`],
+] as const)(
+  'O27 C14: a page keeps the generation of the cursor in %s, until the next rewind',
+  async ([, queryAfter], { api }) => {
+    await retained(api, 0, 10);
+    await store(api, 'c', 5);
+    await store(api, 'c', 0);
+    let page = await read(api, 'consumer=c&limit=2');
+    for (const _ of range(0, 3)) page = await read(api, `${queryAfter(page)}&limit=2`);
+
+    expect(await ack(api, 'c', page.cursor)).toMatchObject({ next: 8 });
+    await store(api, 'c', 1);
+    page = await read(api, `from=${page.cursor}`);
+    expect(await ack(api, 'c', page.cursor)).toMatchObject({ code: 'consumer_rewound' });
+  },
+);
+
+test('O27 LR6: an immutable page keeps the generation and selection of its cursor', async ({
+  api,
+}) => {
+  await createStream(api, { segment_max_bytes: 1 });
+  for (const _ of range(0, 3)) await publishKeys(api);
+  await store(api, 'c', 5);
+  await store(api, 'c', 0);
+  const { cursor } = await read(api, 'consumer=c&key=a&limit=1');
+  const page = () => api.call(`GET ${STREAM}/messages?from=${cursor}&key=a&limit=1`);
+  const before = await page();
+
+  expect(before.headers.get('cache-control')).toContain('immutable');
+  expect(await ack(api, 'c', before.json().cursor)).toMatchObject({ next: 4 });
+  expect(await read(api, 'consumer=c&key=b')).toMatchObject(MISMATCH);
+  await store(api, 'c', 0);
+  expect((await page()).text).toBe(before.text);
+});
+
+test('O27 C14 C15: the client continues a saved cursor with its generation and selection', async ({
+  api,
+}) => {
+  await publishKeys(api);
+  await store(api, 'c', 5);
+  await store(api, 'c', 0);
+  const { cursor: from } = await read(api, 'consumer=c&key=a&limit=1');
+  const pages = await all(clientOf(api).stream('s').pages({ from, key: 'a', limit: 1 }));
+  expect(await ack(api, 'c', pages.at(-1).cursor)).toMatchObject({ next: 4 });
+  expect(await read(api, 'consumer=c&key=b')).toMatchObject(MISMATCH);
+
+  const client = clientOf(api);
+  await all(client.read({ stream: 's', consumer: 'c', from, key: 'a' }));
+  expect(await client.consumer(C).ack(6)).toBe(7);
+});
+
+test.for([false, true])(
+  'C14 C15: the client commits the cursor of a message as its reader would, with from: %s',
+  async (hasFrom, { api }) => {
+    await publishKeys(api);
+    await store(api, 'c', 5);
+    await store(api, 'c', 0);
+    const stream = clientOf(api).stream('s');
+    const after = (commit, key = 'a') =>
+      all(stream.read({ consumer: 'c', key, limit: 1, commit, ...(hasFrom && { from: commit }) }));
+    const [first] = await after(undefined);
+    for (const _ of range(0, 2))
+      await expect(after(first.cursor, 'b')).rejects.toMatchObject({ code: MISMATCH.code });
+    const [second] = await after(first.cursor);
+    const [third] = await after(second.cursor);
+
+    expect([third.offset, await storedOf(api, 'c')]).toEqual([6, 4]);
+    await store(api, 'c', 0);
+    await after(third.cursor).catch(({ code }) => expect(code).toBe('consumer_rewound'));
+    expect(await storedOf(api, 'c')).toBe(0);
+  },
+);
+
 test('C14: a commit without a generation is stored only until the consumer is rewound', async ({
   api,
 }) => {

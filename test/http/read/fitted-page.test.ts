@@ -8,6 +8,7 @@ import type { MessagePage } from '../../../lib/services/read/read-messages.ts';
 import { at, batchOf, idOf, streamName } from '../../support/batches.ts';
 
 const OPTIONS: PageResponseOptions = {
+  reader: {},
   stream: streamName('s'),
   format: 'json',
   base64: false,

@@ -16,6 +16,7 @@ import { linkAbort } from '../../../wire/linked-abort.ts';
 import { describeProblem, logFields } from '../shared/problem.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import type { PlainResponse, WriteEvent } from '../shared/response.ts';
+import type { CursorReader } from './cursors.ts';
 import {
   type EventOrigin,
   type EventPosition,
@@ -35,11 +36,12 @@ interface FollowResponseOptions {
   readonly start: Omit<FollowRequest, 'limit' | 'bytesMax' | 'untilMs' | 'resume'>;
   readonly format: ReadFormat;
   readonly parameters: ReadParameters;
+  readonly reader: CursorReader;
 }
 
 export async function followResponse(
   request: RouteRequest,
-  { start, format, parameters }: FollowResponseOptions,
+  { start, format, parameters, reader }: FollowResponseOptions,
 ): Promise<PlainResponse> {
   const resume = format === 'sse' ? resumption(request) : undefined;
   const following = await followStream(request.components, {
@@ -58,10 +60,7 @@ export async function followResponse(
   return {
     status: 200,
     headers: {
-      ...metadataHeaders(request, following.metadata, {
-        format,
-        selection: start.consumer?.selection,
-      }),
+      ...metadataHeaders(request, following.metadata, { format, reader }),
       // Otherwise nginx holds messages back until its buffer is full (SPEC LR26).
       'x-accel-buffering': 'no',
     },

@@ -20,7 +20,13 @@ import {
   sha256,
 } from '../shared/response.ts';
 import { ByteWriter } from './byte-writer.ts';
-import { endTimeMs, immutableCursor, pageCursor, requestCursor } from './cursors.ts';
+import {
+  type CursorReader,
+  endTimeMs,
+  immutableCursor,
+  pageCursor,
+  requestCursor,
+} from './cursors.ts';
 import { writeEventArray } from './event-json.ts';
 import {
   framePieces,
@@ -45,8 +51,7 @@ interface ImmutablePage {
 
 interface MetadataOptions {
   readonly format: ReadFormat;
-  /** The `selectionHash` of a consumer's read. */
-  readonly selection?: number | undefined;
+  readonly reader: CursorReader;
   /** Set for an immutable page, which omits changing metadata (SPEC LR6). */
   readonly immutable?: ImmutablePage | undefined;
 }
@@ -144,13 +149,13 @@ function writePage(writer: ByteWriter, page: MessagePage, options: TextPageOptio
 }
 
 function metadataFields(page: MessagePage, options: PageResponseOptions) {
-  const { waited, immutable, selection, warnings } = options;
+  const { waited, immutable, reader, warnings } = options;
   const isUntilReached = page.ended === 'until';
   // A loop that stops at an empty page need not sleep before it.
   const isStalled = isUntilReached && page.next === page.resolved.offset;
   return {
     next: page.next,
-    cursor: immutable?.cursor ?? pageCursor(page, selection),
+    cursor: immutable?.cursor ?? pageCursor(page, reader),
     previous: page.previous,
     ...(!immutable && { first: page.first, tail: page.tail, up_to_date: page.upToDate }),
     ...(isUntilReached && { until_reached: true }),
@@ -173,13 +178,13 @@ export function serializeGap(gap: NonNullable<PageMetadata['gap']>) {
 export function metadataHeaders(
   request: RouteRequest,
   metadata: PageMetadata,
-  { format, selection, immutable }: MetadataOptions,
+  { format, reader, immutable }: MetadataOptions,
 ): ResponseHeaders {
   const warnings = format === 'json' ? undefined : request.warnings.fields?.warnings;
   return responseHeaders(request, {
     'content-type': FORMAT_TYPES[format],
     vary: 'Accept, Accept-Encoding, Authorization, Varve-Source-Id',
-    'varve-cursor': immutable?.cursor ?? pageCursor(metadata, selection),
+    'varve-cursor': immutable?.cursor ?? pageCursor(metadata, reader),
     'varve-next': String(metadata.next),
     ...(metadata.previous !== undefined && { 'varve-previous': String(metadata.previous) }),
     'varve-stream-id': metadata.streamId,
@@ -246,7 +251,8 @@ export function immutablePage(
   if (filter !== undefined) parts.push(sha256(JSON.stringify(filter)).slice(0, 22));
   const etag = `"${restoreTag(page, page.next - 1)}${parts.join('-')}"`;
   // The later its time, the less the next request must read to check the cursor.
-  return { etag, cursor: immutableCursor(page, Math.max(timeMs, given?.timeMs ?? 0)) };
+  const latestMs = Math.max(timeMs, given?.timeMs ?? 0);
+  return { etag, cursor: immutableCursor(page, latestMs, options.reader) };
 }
 
 /** The response echoes `from`, so only the canonical spelling qualifies. */

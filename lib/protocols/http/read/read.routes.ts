@@ -37,7 +37,7 @@ import { validate } from '../shared/query.ts';
 import type { Ingress, RouteRequest } from '../shared/request.ts';
 import { matchesEtag, notModifiedResponse, type PlainResponse } from '../shared/response.ts';
 import { defineRoute, json, type Route, rawResponse } from '../shared/route.ts';
-import { requestCursor } from './cursors.ts';
+import { cursorReader, requestCursor } from './cursors.ts';
 import { fitPage } from './fitted-page.ts';
 import { followResponse } from './follow.ts';
 import { bodyEncoding } from './message-json.ts';
@@ -257,6 +257,7 @@ async function read(
   const filtering = filter && { filter, takeTurn };
   const format = parameters.as ?? negotiateFormat(request.raw.headers.get('accept'));
   const selection = consumerSelection(parameters, { filter, format });
+  const reader = cursorReader(parameters, { filter, selection });
   const start = {
     stream,
     ...startRequest(parameters, { source: requestSource(request), selection }),
@@ -268,7 +269,7 @@ async function read(
   rejectConflicts(parameters, isLive);
   if (isLive) {
     rejectBuffering(request.ingress);
-    return await followResponse(request, { start, format, parameters });
+    return await followResponse(request, { start, format, parameters, reader });
   }
 
   // Abort listeners are too costly for short reads.
@@ -290,7 +291,7 @@ async function read(
     const rendered = {
       stream,
       format,
-      selection,
+      reader,
       ...bodyEncoding(parameters.body),
       waited: usefulWaitMs(bounds, request.components.clock.nowMs()) > 0,
       ...warnings.fields,
