@@ -126,15 +126,57 @@ describe.for([
     expect([textsIn(page), page.warnings]).toEqual([NEW, undefined]);
   });
 
-  test('O28: if the point is trimmed, the cursor goes back to the oldest message', async () => {
+  test('O28: if the point may be trimmed, the cursor meets a gap', async () => {
     const { original, copy } = await setUp(create);
     const { cursor } = await read(original, '');
-    await ok(copy, `POST ${STREAM}/trim`, { before: 60 });
+    await ok(copy, `POST ${STREAM}/trim`, { before: 70 });
+    const warnings = [{ code: 'stream_restored' }];
+
+    for (const start of [`from=${cursor}`, `consumer=c&commit=${cursor}`]) {
+      expect(await read(copy, start)).toMatchObject({ code: 'offset_trimmed', warnings });
+      const page = await read(copy, `${start}&on_gap=continue`);
+      expect([textsIn(page), page.gap.first_available]).toEqual([NEW.slice(20), 70]);
+    }
+  });
+
+  test.for([
+    { shown: 'its last publish', count: 55, before: 100 },
+    { shown: 'its last publish, after a purge', count: 20, before: 70 },
+    { shown: 'its active segment', count: 80, before: 100, isLate: true },
+  ])('O28: a copy that is trimmed up to the cursor shows in $shown', async (one) => {
+    const { original, copy } = await setUp(create, []);
+    const { cursor } = await read(original, '');
+    if (one.isLate) await copy.clock.advance(7 * 86_400_000);
+    const messages = NEW.slice(0, one.count).map((text) => ({ text }));
+    if (one.isLate) await publish(copy, NEW);
+    else await ok(copy, `POST ${STREAM}/messages`, { messages });
+    await ok(copy, `POST ${STREAM}/trim`, { before: one.before });
 
     expect(await read(copy, `from=${cursor}`)).toMatchObject({
-      resolved: { offset: 60 },
-      warnings: [{ code: 'stream_restored' }],
+      code: 'offset_trimmed',
+      missing: one.before - 50,
+      warnings: [RESTORED],
     });
+  });
+
+  test.for([60, 99, 100])('O28: a trim to %i moves no reader of the original', async (before) => {
+    const { original } = await setUp(create);
+    const { cursor } = await read(original, '');
+    await publish(original, ['later']);
+    await ok(original, `POST ${STREAM}/trim`, { before });
+
+    const page = await read(original, `from=${cursor}&on_future=error`);
+    expect([textsIn(page), page.warnings]).toEqual([['later'], undefined]);
+  });
+
+  test('O27 O28: the page of a cursor that went back can be committed', async () => {
+    const { original, copy } = await setUp(create);
+    await ok(original, `PUT ${STREAM}/consumers/c`, { next: 80 });
+    const { cursor } = await read(original, 'consumer=c');
+    const page = await read(copy, `from=${cursor}`);
+
+    const body = { through: page.cursor };
+    expect(await ok(copy, `POST ${STREAM}/consumers/c/ack`, body)).toMatchObject({ next: 130 });
   });
 
   test('O28: consume() handles every new message once', async () => {

@@ -49,20 +49,26 @@ export async function findMissedRestore(
 
 /**
  * The end of the messages below `end` that existed at that time. Timestamps never decrease, so it is `end` if the
- * message before it, or any later one, is that old.
+ * message before it, or any later one, is that old. If the oldest retained message is later, the one before it may
+ * have been too, so the result is below `first`, and the reader meets a gap.
  */
 async function knownEnd(
   log: Pick<LogStore, 'findTime'>,
-  { streamId, first, next, timeMs: newestMs, segment }: StreamState,
+  { streamId, first, next, lastChunk, timeMs: newestMs, segment }: StreamState,
   { end, timeMs }: { readonly end: number; readonly timeMs: number },
 ): Promise<number> {
   const last = offset(Math.min(end, next));
   const isBeforeSegment = segment && segment.firstTimeMs <= timeMs && last <= segment.first + 1;
-  if (newestMs <= timeMs || isBeforeSegment || last <= first) return last;
+  if (newestMs <= timeMs || isBeforeSegment) return last;
+  // The state keeps the start and time of the last chunk and of the active segment, even if they were trimmed.
+  const laterFrom = segment && segment.firstTimeMs > timeMs ? segment.first : lastChunk;
+  if (last <= first) return Math.min(last, laterFrom);
   const firstLater = (from: number): Promise<number> =>
     log.findTime({ streamId, first: offset(from), next: last, timeMs: timeMs + 1 });
   // One lookup settles the ordinary case, in which nothing was restored.
-  return (await firstLater(last - 1)) === last ? last : await firstLater(first);
+  if ((await firstLater(last - 1)) === last) return last;
+  const found = await firstLater(first);
+  return found > first || first === 0 ? found : Math.min(first - 1, laterFrom);
 }
 
 export function rollbackOf(

@@ -72,7 +72,9 @@ export async function resumeOnCopy(stage: Stage): Promise<void> {
     const missed = await findMissedRestore(log, state, { stream, next, source: sourceOf(copied) });
     const point = missed?.point ?? next;
     const what = () => `the cursor at ${next} of a copy at ${copied.next} continued at ${point}`;
-    demand(point >= copied.next, 'CURSOR_WENT_BACK', what);
+    // Nothing tells whether the last trimmed message was a new one.
+    const lowest = state.first === copied.next ? copied.next - 1 : copied.next;
+    demand(point >= lowest, 'CURSOR_WENT_BACK', what);
     demand(point <= state.next, 'CURSOR_SKIPPED', what);
     const passed = await pageAt(log, stream, {
       state,
