@@ -11,6 +11,7 @@ import {
   withLetters,
 } from '../../../services/dead-letters/find-letters.ts';
 import { TRACE_STATES, traceMessages } from '../../../services/groups/trace-messages.ts';
+import { checkOffsets } from '../../../services/shared/check-offsets.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
 import { handlerError, serializeError } from '../push/push.schemas.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
@@ -113,6 +114,7 @@ export const traceRoute: Route = defineRoute({
   example: { query: 'offsets=0' },
   async handle({ principal, components, params, query }) {
     const [offsets, list] = [query.offsets.split(',').map(Number), listOptions(query)];
+    await checkOffsets(components, params.stream, { offsets });
     const limit = Math.min(list.limit, Math.floor(STATES_MAX / offsets.length));
     const page = await traceMessages(components, params.stream, {
       ...list,
