@@ -46,7 +46,7 @@ test('LR38: the refusal is terminal and names the ways on', async () => {
   const handler = stream.handler(() => stream.publish([{ text: 'a' }, { text: 'b' }]));
 
   expect((await handler(eventAt(16))).batchItemFailures).toMatchObject([
-    { terminal: true, reason: expect.stringMatching(/loop.*delay.*maxHops/) },
+    { terminal: true, reason: expect.stringMatching(/loop.*option delay.*x-delay.*maxHops/) },
   ]);
   expect(await stored()).toEqual([]);
   expect(() => stream.handler(() => {}, { maxHops: 0 })).toThrow('maxHops must be');

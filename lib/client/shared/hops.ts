@@ -82,7 +82,7 @@ export function withHops(
 
 function tooManyHops({ maxHops }: Chain): ClientError {
   return new ClientError(
-    `handlers have published ${maxHops} messages in a chain, which looks like a loop; to continue on purpose, publish with a delay, or raise maxHops of handler()`,
+    `handlers have published ${maxHops} messages in a chain, which looks like a loop; to continue on purpose, publish with the option delay (an x-delay header does not count), or raise maxHops of handler()`,
     { code: TOO_MANY_HOPS, details: { field: 'maxHops', limit: maxHops } },
   );
 }
