@@ -9,6 +9,11 @@ const test = groupTest('embedded');
 const user = z.object({ name: z.string() });
 const LEAK = { name: 'Ada', password: 'hush' };
 
+const hasTags = (value: z.ZodType, above = 0) =>
+  z
+    .object({ tags: z.record(z.string(), value) })
+    .transform(({ tags }) => ({ has: Object.keys(tags).length > above }));
+
 /** Like `Date.now`, it moves on only at some calls. */
 function slowClock(): () => number {
   let calls = 0;
@@ -56,6 +61,29 @@ test.for([
     [LEAK],
     'json[].password',
   ],
+  [
+    'declared fields that stand in for each other',
+    z
+      .object({ a: z.unknown().optional(), b: z.unknown().optional() })
+      .transform((all) => 'a' in all || 'b' in all),
+    { a: 1, b: 2, password: 'hush' },
+    'json.password',
+  ],
+  [
+    'a nested object that may be empty',
+    v.pipe(
+      v.object({ user: v.object({ name: v.optional(v.string()) }) }),
+      v.transform((all) => ({ name: all.user.name })),
+    ),
+    { user: { password: 'hush' } },
+    'json.user.password',
+  ],
+  [
+    'a nested object with a fallback',
+    z.object({ user: user.catch({ name: '' }) }).transform((all) => all.user.name),
+    { user: LEAK },
+    'json.user.password',
+  ],
 ] as const)(
   'IN64 IN70: with %s, a dropped field is refused',
   async ([, schema, json, path], { api }) => {
@@ -97,6 +125,15 @@ test.for([
     z.record(z.string(), z.number()).transform((all) => new Map(Object.entries(all))),
     { a: 1 },
   ],
+  ['asks whether a record has numbers', hasTags(z.number()), { tags: { a: 1, b: 2 } }],
+  ['asks whether a record has entries', hasTags(z.unknown()), { tags: { a: 1, b: 2 } }],
+  ['asks for several entries', hasTags(z.unknown(), 1), { tags: { a: 1, b: 2, c: 3 } }],
+  ['counts nested entries', hasTags(z.unknown()), { tags: { a: { x: 1 }, b: [{ y: 2 }] } }],
+  [
+    'counts more entries than are examined',
+    hasTags(z.unknown()),
+    { tags: Object.fromEntries(Array.from({ length: 150 }, (_, at) => [`t${at}`, at])) },
+  ],
 ] as const)('IN64: a schema that %s accepts the payload', async ([, schema, json], { api }) => {
   const client = clientOf(api);
 
@@ -105,6 +142,23 @@ test.for([
   const [stored] = await Array.fromAsync(client.stream('s').read());
   expect(stored.json()).toEqual(json);
 });
+
+test.for([0.5, 0.1])(
+  'IN70: a default that has its other value with a chance of %d lets no field through',
+  async (chance, { api }) => {
+    let seed = 1;
+    const toss = (): boolean => {
+      seed = (seed * 48_271) % 2_147_483_647;
+      return seed / 2_147_483_647 < chance;
+    };
+    const schema = user.extend({ variant: z.boolean().default(toss) });
+    const stream = clientOf(api).stream('s', { schema });
+    await stream.declare();
+
+    for (let count = 0; count < 200; count++)
+      await expect(stream.publish({ json: LEAK })).rejects.toThrow('json.password would be stored');
+  },
+);
 
 test('IN64: a message that was read is published unchanged', async ({ api }) => {
   const client = clientOf(api);
