@@ -1,5 +1,6 @@
 /** A change that would remove or repeat messages is refused until its caller accepts that. */
 import { describe, expect } from 'vitest';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { type Api, readAnswer } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
 import { clientOf, interceptedFetch } from '../../support/client/client-api.ts';
@@ -88,6 +89,25 @@ test.for(['streams/s', 'super-streams/ss'])(
     expect((await send(api, `${line}?accept_loss=true`, { inactive_after: '1h' })).status).toBe(
       200,
     );
+  },
+);
+
+inProcess('faults in the store')(
+  'T57: a change whose loss cannot be counted is refused',
+  async ({ api }) => {
+    await fill(api);
+    const before = await ok(api, 'GET /v1/definitions');
+    const { log } = api.components;
+    const { segments } = log;
+    log.segments = () => Promise.reject(unavailableError('down'));
+    const refused = await send(api, 'PATCH /v1/streams/s', ONE);
+    log.segments = segments;
+
+    expect(refused).toMatchObject({
+      code: 'would_remove',
+      removals: { resources: [], complete: false },
+    });
+    expect(await ok(api, 'GET /v1/definitions')).toEqual(before);
   },
 );
 
