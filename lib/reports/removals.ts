@@ -28,8 +28,16 @@ export function mayRemove({ resources, complete }: Removals): boolean {
 }
 
 export function repeatNote(repeat: Repeat): string {
-  const { group, delivered_by: other, messages } = repeat;
-  return `group ${JSON.stringify(group)} of ${subjectOf(repeat)} would repeat up to ${plural(messages, 'message')} that group ${JSON.stringify(other)} has delivered to the same target, unless it is created with start: ${JSON.stringify(`group:${other}`)}`;
+  const { group, delivered_by: deliveredBy, messages, doubles } = repeat;
+  const other = JSON.stringify(deliveredBy);
+  const start = `it is created with start: ${JSON.stringify(`group:${deliveredBy}`)}`;
+  const effects = [
+    messages > 0 &&
+      `repeat up to ${plural(messages, 'message')} that group ${other} has delivered to the same target`,
+    doubles && `share its target with group ${other}, so that each new message arrives twice`,
+  ];
+  const fix = doubles ? `${start} and you delete the push target of ${other}` : start;
+  return `group ${JSON.stringify(group)} of ${subjectOf(repeat)} would ${effects.filter(Boolean).join(', and ')}, unless ${fix}`;
 }
 
 export function removalNotes(

@@ -124,6 +124,88 @@ test('CDK8 GS4: a renamed group needs the start of the old one, or consent', asy
   expect(await stack.targets()).toEqual({ new: 'f' });
 });
 
+const group = (name: string, target?: string, start = 'first') => ({
+  stream: 's',
+  name,
+  start,
+  ...(target && { push: { function: target } }),
+});
+
+test('CDK8 GS5: a second group for a function needs consent, unless the first loses its target', async () => {
+  await using stack = createStack();
+  const withGroups = (...groups: object[]) => ({ streams: [{ name: 's' }], groups });
+  const old = withGroups(group('old', 'f'));
+  const both = withGroups(group('old', 'f'), group('new', 'f', 'group:old'));
+  const handedOver = withGroups(group('old'), group('new', 'f', 'group:old'));
+  await stack.create(old);
+
+  expect(await stack.update(both, old)).toBe('FAILED');
+  expect(stack.aws.response.Reason).toMatch(/twice.*delete the push target of "old"/);
+  const fix = fixOf(stack);
+  expect(await stack.update(handedOver, old)).toBe('SUCCESS');
+  expect(await stack.targets()).toEqual({ new: 'f' });
+  await stack.rollBack(handedOver, old);
+
+  expect(await stack.update(accepting(both, fix), old)).toBe('SUCCESS');
+  expect(await stack.update(old, both)).toBe('SUCCESS');
+  await stack.rollBack(old, both);
+  expect(await stack.targets()).toEqual({ old: 'f', new: 'f' });
+  expect(logged('rollback_incomplete')).toEqual([]);
+});
+
+test('CDK9: a rollback restores a target that then gets messages again', async () => {
+  await using stack = createStack();
+  const declared = (lease: string, ...groups: object[]) => ({
+    streams: [{ name: 's' }],
+    queues: [{ name: 'q', lease }],
+    groups,
+  });
+  const old = declared('1m', group('a', 'f'), group('b', 'g'));
+  const failed = declared('2m', group('a'), group('b', 'f'));
+  await stack.create(old);
+  expect(await stack.update(failed, old)).toBe('SUCCESS');
+  await publish(stack, 'streams/s', 3);
+  await stack.api.call('DELETE /v1/streams/s/groups/b/push');
+  const { claim } = await ok(stack.api, 'POST /v1/streams/s/groups/b/receive', { max: 3 });
+  await ok(stack.api, 'POST /v1/streams/s/groups/b/ack', { claim });
+  await ok(stack.api, 'PUT /v1/streams/s/groups/b/push', { function: 'f' });
+
+  await stack.rollBack(failed, old);
+  expect(logged('rollback_incomplete')).toEqual([]);
+  expect(await stack.targets()).toEqual({ a: 'f', b: 'g' });
+  expect((await stack.exported()).queues).toEqual([{ name: 'q', lease: '1m' }]);
+});
+
+test('CDK9: a rollback leaves out only the entry that would remove messages', async () => {
+  await using stack = createStack();
+  const [old, failed] = ['1m', '2m'].map((lease) => ({
+    queues: QUEUES.map((queue) => ({ ...queue, lease, max_length: 1 })),
+  }));
+  await stack.create(old);
+  await stack.update(failed, old);
+  // An operator lifts a limit just after the rollback has read the stage.
+  const send = fetch;
+  let exports = 0;
+  vi.stubGlobal('fetch', async (url, init) => {
+    const response = await send(url, init);
+    if (init.method === 'GET' && url.includes('/v1/definitions') && ++exports === 3) {
+      await ok(stack.api, 'PATCH /v1/queues/logs', { max_length: null });
+      await publish(stack, 'queues/logs', 3);
+    }
+    return response;
+  });
+
+  await stack.rollBack(failed, old);
+  expect(logged('rollback_incomplete')).toMatchObject([
+    { reason: expect.stringContaining('"logs" would lose') },
+  ]);
+  expect((await stack.exported()).queues).toMatchObject([
+    { name: 'login-audit', lease: '1m' },
+    { name: 'logs', lease: '2m' },
+  ]);
+  expect(await depthOf(stack, 'logs')).toBe(3);
+});
+
 test('CDK9: a rollback restores its entries although the failed limits would now lose messages', async () => {
   await using stack = createStack();
   const old = { queues: [{ name: 'logs', lease: '1m' }] };

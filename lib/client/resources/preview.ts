@@ -38,6 +38,8 @@ export interface Repeat {
   readonly delivered_by: string;
   /** An upper bound. */
   readonly messages: number;
+  /** The other group keeps its target, which then gets each new message twice. */
+  readonly doubles: boolean;
 }
 
 export interface Preview {

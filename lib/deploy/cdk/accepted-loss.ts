@@ -32,12 +32,24 @@ const POLICY_SCOPE = ['pattern', 'apply_to', 'priority'];
 /** CloudFormation cuts a long reason, and the fix must stay. */
 const NOTES_MAX = 3;
 
+interface Stack {
+  readonly declared: Sections;
+  readonly accepted: AcceptLoss;
+  /** The groups, as `STREAM/GROUP`, whose targets the deployment deletes after its import. */
+  readonly leaving: ReadonlySet<string>;
+}
+
 /** The reason to refuse the import, which names the fix. Undefined if it loses nothing, or only what is accepted. */
 export function unacceptedLoss(
   planned: PlannedImport,
-  { declared, accepted }: { readonly declared: Sections; readonly accepted: AcceptLoss },
+  { declared, accepted, leaving }: Stack,
 ): string | undefined {
-  const { removals, repeats = [] } = planned;
+  const { removals } = planned;
+  const repeats = (planned.repeats ?? [])
+    .map((one) =>
+      leaving.has(`${one.name}/${one.delivered_by}`) ? { ...one, doubles: false } : one,
+    )
+    .filter(({ messages, doubles }) => messages > 0 || doubles);
   const causes = [
     ...(removals?.resources ?? []).flatMap((removal) =>
       causesIn(planned.changes.filter((change) => reaches(change, removal, declared))),

@@ -14,14 +14,8 @@ import { LAYOUT_KEY, requireUsableLayout } from '../../stores/aws/shared/table-l
 import { asFields } from '../../wire/fields.ts';
 import { unacceptedLoss } from './accepted-loss.ts';
 import { changesOf, destinationOf, isBrokerExport } from './changed-definitions.ts';
-import {
-  type Changes,
-  entriesOf,
-  type Fields,
-  inStoredSpelling,
-  nameOf,
-  type Sections,
-} from './definitions.ts';
+import { type Changes, entriesOf, inStoredSpelling, nameOf, type Sections } from './definitions.ts';
+import { restore } from './restore-entries.ts';
 import { commandFor } from './rollback-command.ts';
 import {
   type KeptReporter,
@@ -172,7 +166,11 @@ async function stepsOf(event: ResourceEvent, stack: StackState): Promise<Step[]>
 
 function deploySteps(varve: Client, next: Properties, from = EMPTY): Step[] {
   return [
-    async () => applyAccepted(varve, await checkedChanges(varve, next, from), next),
+    async () => {
+      const checked = await checkedChanges(varve, next, from);
+      const leaving = await undeclaredTargets(varve, from, next.Document);
+      await applyAccepted(varve, { ...checked, leaving }, next);
+    },
     () => deleteUndeclared(varve, from, next.Document),
   ];
 }
@@ -180,10 +178,14 @@ function deploySteps(varve: Client, next: Properties, from = EMPTY): Step[] {
 /** Not part of `checkedChanges`, because a loss that a rollback finds does not show that nothing was applied. */
 async function applyAccepted(
   varve: Client,
-  { changed, planned }: CheckedChanges,
+  { changed, planned, leaving }: CheckedChanges & { readonly leaving: readonly Entry[] },
   { Document, AcceptLoss = EMPTY }: Properties,
 ): Promise<void> {
-  const stack = { declared: inStoredSpelling(parse(Document)), accepted: JSON.parse(AcceptLoss) };
+  const stack = {
+    declared: inStoredSpelling(parse(Document)),
+    accepted: JSON.parse(AcceptLoss),
+    leaving: new Set(leaving.map((one) => `${one.stream ?? one.super_stream}/${one.name}`)),
+  };
   const requireAccepted = (loss: object): void => {
     const reason = unacceptedLoss({ ...planned, ...loss }, stack);
     if (reason !== undefined) throw new Error(reason);
@@ -208,30 +210,11 @@ async function undoSteps(varve: Client, failed: Properties, to: string): Promise
     () => deleteSchedules(varve, from, to),
     ...targetsOnlyIn(from, to).map((entry) => () => undoTarget(varve, entry, to)),
     async () =>
-      restore(varve, await rollbackChanges(varve, { from, to, Derived, isRollback: true })),
+      restore(
+        await rollbackChanges(varve, { from, to, Derived, isRollback: true }),
+        (changes, consent) => apply(varve, changes, consent),
+      ),
   ];
-}
-
-/** An earlier release may have accepted settings that are now refused (SPEC IN31). The other entries still return. */
-async function restore(varve: Client, changes: Changes): Promise<void> {
-  try {
-    await apply(varve, changes);
-  } catch (error) {
-    const fields = error instanceof ClientError && error.details['fields'];
-    if (Array.isArray(fields)) await apply(varve, withoutEntriesOf(changes, fields));
-    throw error;
-  }
-}
-
-/** A field is a path in the imported document, such as `queues[2].lease`. */
-function withoutEntriesOf(changes: Changes, fields: readonly unknown[]): Changes {
-  const refused = new Set(fields.map((field) => String(field).split('.')[0]));
-  const sections = Object.entries(changes).map(([section, positions]) => {
-    const all = positions.flat();
-    const isKept = (entry: Fields): boolean => !refused.has(`${section}[${all.indexOf(entry)}]`);
-    return [section, positions.map((entries) => entries.filter(isKept))];
-  });
-  return Object.fromEntries(sections);
 }
 
 /** One step, so that a target stays if its backlog could not be protected. */
@@ -359,9 +342,15 @@ async function deleteSchedules(varve: Client, from: string, to: string): Promise
 
 async function deleteUndeclared(varve: Client, from: string, to: string): Promise<void> {
   await deleteSchedules(varve, from, to);
+  for (const entry of await undeclaredTargets(varve, from, to))
+    await sourceOf(varve, entry).push.delete({ ifExists: true });
+}
+
+async function undeclaredTargets(varve: Client, from: string, to: string): Promise<Entry[]> {
+  const entries: Entry[] = [];
   for (const entry of targetsOnlyIn(from, to))
-    if ((await liveTarget(varve, entry)) === 'declared')
-      await sourceOf(varve, entry).push.delete({ ifExists: true });
+    if ((await liveTarget(varve, entry)) === 'declared') entries.push(entry);
+  return entries;
 }
 
 async function liveTarget(varve: Client, entry: Entry): Promise<'declared' | 'other' | 'none'> {

@@ -1,4 +1,4 @@
-/** Finds the messages that a new group would send again to a target that another group has sent them to (SPEC GS4). */
+/** Finds the messages that a new group would send again to a target that another group has sent or will send them to (SPEC GS4, GS5). */
 
 import type { GroupName, GroupSettings } from '../../core/groups/group.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
@@ -23,7 +23,14 @@ export interface NewTarget {
   /** Set if the group does not exist yet. */
   readonly start?: NewGroupStart | undefined;
   /** The other groups of the stream. */
-  readonly siblings: readonly GroupEntry[];
+  readonly siblings: readonly Sibling[];
+}
+
+type Sender = Pick<GroupEntry, 'settings' | 'push'>;
+
+interface Sibling extends GroupEntry {
+  /** Set if the same import changes the group. */
+  readonly imported?: Sender | undefined;
 }
 
 export interface Repeat {
@@ -33,6 +40,8 @@ export interface Repeat {
   readonly deliveredBy: string;
   /** An upper bound, because it ignores the filter and where the other group started. */
   readonly messages: number;
+  /** The other group keeps its target, which then gets each new message twice. */
+  readonly doubles: boolean;
 }
 
 /** Adds up the partitions of a super stream. */
@@ -40,22 +49,34 @@ export async function findRepeats(
   components: Components,
   targets: readonly NewTarget[],
 ): Promise<readonly Repeat[]> {
-  const pairs = targets.flatMap((added) =>
-    added.siblings
-      .filter(({ push }) => hasSameDestination(push, added.target))
-      .filter(({ settings }) => hasSameFilter(settings, added.settings))
-      .map((sibling) => ({ added, deliveredBy: sibling.name })),
-  );
-  const counted = await inWaves(pairs, async ({ added, deliveredBy }): Promise<Repeat> => {
+  const pairs = targets.flatMap((added) => {
+    const isAlike = ({ push, settings }: Sender): boolean =>
+      hasSameDestination(push, added.target) && hasSameFilter(settings, added.settings);
+    return added.siblings
+      .filter(({ push }) => push)
+      .map((sibling) => ({
+        added,
+        deliveredBy: sibling.name,
+        // A target that the import replaces has still had its messages.
+        wasAlike: isAlike(sibling),
+        doubles: isAlike(sibling.imported ?? sibling),
+      }))
+      .filter(({ wasAlike, doubles }) => wasAlike || doubles);
+  });
+  const counted = await inWaves(pairs, async ({ added, wasAlike, ...pair }): Promise<Repeat> => {
     const { stream, superStream, group } = added;
-    const messages = (await countRepeated(components, added, deliveredBy).catch(ignoreGone)) ?? 0;
+    const messages = wasAlike
+      ? await countRepeated(components, added, pair.deliveredBy).catch(ignoreGone)
+      : 0;
     const kind = superStream === undefined ? 'stream' : 'super_stream';
-    return { kind, name: superStream ?? stream, group, deliveredBy, messages };
+    return { kind, name: superStream ?? stream, group, ...pair, messages: messages ?? 0 };
   });
   const totals = new Map<string, Repeat>();
-  for (const { messages, ...pair } of counted.filter((repeat) => repeat.messages > 0)) {
+  for (const { messages, doubles, ...pair } of counted) {
+    if (messages === 0 && !doubles) continue;
     const key = JSON.stringify(pair);
-    totals.set(key, { ...pair, messages: messages + (totals.get(key)?.messages ?? 0) });
+    const { messages: others = 0, doubles: isDoubled = false } = totals.get(key) ?? {};
+    totals.set(key, { ...pair, messages: messages + others, doubles: doubles || isDoubled });
   }
   return [...totals.values()];
 }

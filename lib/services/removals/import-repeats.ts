@@ -1,4 +1,4 @@
-/** What the new groups of an import would send to their targets again (SPEC GS4). */
+/** What the new groups of an import would send to their targets again (SPEC GS4, GS5). */
 
 import type { StreamName } from '../../core/log/ids.ts';
 import type { Definitions } from '../../core/policies/definitions.ts';
@@ -16,14 +16,29 @@ export function importRepeats(
 ): Promise<readonly Repeat[]> {
   const stored = new Map(existing.groups);
   const targets = new Map(definitions.targets.map((one) => [keyOf(one), one.target]));
+  const imported = new Map(
+    definitions.groups.flatMap((definition) =>
+      streamsOf(definition, existing).map((stream) => [
+        JSON.stringify([stream, definition.name]),
+        definition,
+      ]),
+    ),
+  );
+  const siblingsOf = (stream: StreamName): NewTarget['siblings'] =>
+    (stored.get(stream) ?? []).map((entry) => {
+      const definition = imported.get(JSON.stringify([stream, entry.name]));
+      if (definition === undefined) return entry;
+      const push = targets.get(keyOf(definition)) ?? entry.push;
+      return { ...entry, imported: { settings: definition.settings, ...(push && { push }) } };
+    });
   const added = definitions.groups.flatMap((definition) => {
     const { source, name: group, settings, start } = definition;
     const target = targets.get(keyOf(definition));
     if (target === undefined) return [];
     return streamsOf(definition, existing).flatMap((stream): NewTarget[] => {
-      const siblings = stored.get(stream) ?? [];
-      const own = siblings.find(({ name }) => name === group);
+      const own = stored.get(stream)?.find(({ name }) => name === group);
       if (own?.push) return [];
+      const siblings = siblingsOf(stream);
       const superStream = source.kind === 'super_stream' ? source.name : undefined;
       const named = { stream, superStream, group };
       return [{ ...named, settings, target, siblings, start: own ? undefined : start }];

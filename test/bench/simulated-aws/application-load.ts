@@ -179,7 +179,7 @@ class ApplicationRun {
     for (const group of groupsOf(source)) {
       const filter = bus && { filter: { [group]: 'yes' } };
       await opened.group(group).declare({ ...GROUP, ...settings, ...filter });
-      await opened.group(group).push.set({ function: 'target' });
+      await opened.group(group).push.set({ function: 'target' }, { acceptLoss: true });
     }
   }
 

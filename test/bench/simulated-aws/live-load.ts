@@ -146,7 +146,8 @@ class LiveRun {
     const group = () => (isQueue ? this.#source() : this.#source().group(name));
     const ordered = ordering && { ordering, onFailure: 'hold', maxAttempts: 20 };
     if (!isQueue) await group().declare({ start: 'first', ...ordered });
-    if (kind === 'push') await group().push.set({ function: 'target', ...options });
+    if (kind === 'push')
+      await group().push.set({ function: 'target', ...options }, { acceptLoss: true });
     for (let worker = 0; kind === 'work' && worker < workers; worker++)
       group()
         .work(handle, { ...options, signal })

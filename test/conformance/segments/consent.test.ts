@@ -163,6 +163,8 @@ describe('a new group with the target of another', () => {
     groups: [{ stream: 's', name: 'new', start: 'first', push: HOOK, ...fields }],
   });
 
+  const DOUBLING = { group: 'new', delivered_by: 'g', messages: 0, doubles: true };
+
   async function withDelivered(): Promise<ReturnType<typeof pushing>> {
     const push = pushing({});
     await push.declare(GROUP);
@@ -192,7 +194,7 @@ describe('a new group with the target of another', () => {
   });
 
   local(
-    'GS4: is refused when its target is set later, unless it was moved on purpose',
+    'GS4: is refused when its target is set later, and repeats nothing once it was moved on purpose',
     async () => {
       const push = await withDelivered();
       await push.request(`PUT ${STREAM}/groups/new`);
@@ -204,19 +206,59 @@ describe('a new group with the target of another', () => {
       });
 
       await push.request(`POST ${STREAM}/groups/new/seek`, { from: 1 });
-      expect((await send(push.api, line, HOOK)).status).toBe(201);
+      expect(await send(push.api, line, HOOK)).toMatchObject({ repeats: [DOUBLING] });
+      expect((await send(push.api, `${line}?accept_loss=true`, HOOK)).status).toBe(201);
+      expect((await send(push.api, line, HOOK)).status).toBe(200);
     },
   );
 
-  local.for([
-    { start: 'group:g' },
-    { start: 'next' },
-    { filter: { region: 'north' } },
-    { push: { url: 'https://other.example/hook' } },
-  ])('GS4: is not refused with %j', async (fields) => {
-    const { api } = await withDelivered();
-    expect((await send(api, 'POST /v1/definitions', renamed(fields))).status).toBe(200);
+  local.for(['group:g', 'next'])(
+    'GS5: with the start %s, is refused until the other target is deleted',
+    async (start) => {
+      const push = await withDelivered();
+      expect(await send(push.api, 'POST /v1/definitions', renamed({ start }))).toMatchObject({
+        code: 'would_remove',
+        message: expect.stringMatching(/twice.*start: "group:g".*delete the push target of "g"/),
+        repeats: [DOUBLING],
+      });
+
+      await push.request(`DELETE ${GROUP}/push`);
+      expect((await send(push.api, 'POST /v1/definitions', renamed({ start }))).status).toBe(200);
+      await push.publish(STREAM, 'd');
+      await push.pass(1_000);
+      expect(push.texts()).toEqual(['a b c', 'd']);
+    },
+  );
+
+  local.for([{ push: { url: 'https://other.example/hook' } }, { filter: { region: 'north' } }])(
+    'GS4 GS5: only its repeats count if the import gives the other group %j',
+    async (fields) => {
+      const { api } = await withDelivered();
+      const moved = (start: string) => ({
+        groups: [{ stream: 's', name: 'g', ...fields }, ...renamed({ start }).groups],
+      });
+      expect(await send(api, 'POST /v1/definitions', moved('first'))).toMatchObject({
+        repeats: [{ messages: 3, doubles: false }],
+      });
+      expect((await send(api, 'POST /v1/definitions', moved('group:g'))).status).toBe(200);
+    },
+  );
+
+  local('GS5: a pair that one import declares is set, and can be applied again', async () => {
+    const { api } = pushing({});
+    const groups = [...renamed().groups, ...renamed({ name: 'g' }).groups];
+    const pair = { streams: [{ name: 's' }], groups };
+    expect((await send(api, 'POST /v1/definitions', pair)).status).toBe(200);
+    expect((await send(api, 'POST /v1/definitions', pair)).status).toBe(200);
   });
+
+  local.for([{ filter: { region: 'north' } }, { push: { url: 'https://other.example/hook' } }])(
+    'GS4: is not refused with %j',
+    async (fields) => {
+      const { api } = await withDelivered();
+      expect((await send(api, 'POST /v1/definitions', renamed(fields))).status).toBe(200);
+    },
+  );
 
   local('GS4: is counted over the partitions of a super stream', async () => {
     const push = pushing({});
@@ -235,13 +277,15 @@ describe('a new group with the target of another', () => {
     expect(await send(push.api, `PUT ${groups}/new/push`, HOOK)).toMatchObject(refused);
   });
 
-  local('GS4: is not refused if the other group has delivered nothing', async () => {
+  local('GS4 GS5: repeats nothing if the other group has delivered nothing', async () => {
     const push = pushing({});
     await push.request(`PUT ${STREAM}`);
     await push.publish(STREAM, 'a');
     await push.request(`PUT ${GROUP}`, { start: 'next' });
     await push.request(`PUT ${GROUP}/push`, HOOK);
     await push.pass(1_000);
-    expect((await send(push.api, 'POST /v1/definitions', renamed())).status).toBe(200);
+    expect(await send(push.api, 'POST /v1/definitions', renamed())).toMatchObject({
+      repeats: [DOUBLING],
+    });
   });
 });

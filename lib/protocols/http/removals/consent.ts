@@ -1,4 +1,4 @@
-/** Refuses a change that would remove or repeat messages, unless the request accepts that (SPEC T57-T59, GS4). */
+/** Refuses a change that would remove or repeat messages, unless the request accepts that (SPEC T57-T59, GS4, GS5). */
 
 import * as z from 'zod';
 import { ANYONE, type Principal } from '../../../core/access/permission.ts';
@@ -86,6 +86,14 @@ function removalText({ kind, name, messages, settings }: Removal): string {
   return `${kind.replace('_', ' ')} ${quote(name)} would lose about ${messages} of its messages (${cause})`;
 }
 
-function repeatText({ name, group, deliveredBy, messages }: Repeat): string {
-  return `group ${quote(group)} of ${quote(name)} would repeat up to ${messages} of the messages that group ${quote(deliveredBy)} has delivered to the same target, unless it is created with start: ${quote(`group:${deliveredBy}`)}`;
+function repeatText({ name, group, deliveredBy, messages, doubles }: Repeat): string {
+  const other = quote(deliveredBy);
+  const start = `it is created with start: ${quote(`group:${deliveredBy}`)}`;
+  const effects = [
+    messages > 0 &&
+      `repeat up to ${messages} of the messages that group ${other} has delivered to the same target`,
+    doubles && `share its target with group ${other}, so that each new message arrives twice`,
+  ];
+  const fix = doubles ? `${start} and you delete the push target of ${other}` : start;
+  return `group ${quote(group)} of ${quote(name)} would ${effects.filter(Boolean).join(', and ')}, unless ${fix}`;
 }

@@ -68,6 +68,11 @@ export const repeats = lazy(() =>
         group: z.string().describe('The new group.'),
         delivered_by: z.string().describe('The group that has the same target and filter.'),
         messages: z.int().describe('An upper bound of the messages that the target gets again.'),
+        doubles: z
+          .boolean()
+          .describe(
+            'True if the other group keeps its target, which then gets each new message twice.',
+          ),
       })
       .meta({ id: 'Repeat', description: 'What a new group would send to its target again.' }),
   ),
