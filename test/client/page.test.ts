@@ -53,6 +53,7 @@ describe('a page', () => {
       start: 5,
       count: 4,
       next: 9,
+      cursor: expect.any(String),
       isUpToDate: true,
       streamId: 'id',
       offsets: [
