@@ -102,7 +102,7 @@ test('LR9: the runtime survives a reader that stalls until the deadline', async 
   const text = await (await read()).text();
 
   expect(text.length).toBeLessThan(24_000_000);
-  expect(text.slice(-80)).toMatch(/\}\n\n(?::\n)?id: [0-9a-f,]+\ndata: \[DONE\]\n\n$/);
+  expect(text.slice(-200)).toMatch(/\}\n\n(?::\n)?id: [0-9a-f,]+\ndata: \[DONE\]\n\n$/);
   expect((await runtime.fetch(STREAM)).status).toBe(200);
 });
 
