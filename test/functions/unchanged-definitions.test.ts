@@ -460,7 +460,7 @@ test.for([undefined, { function: 'f' }, { url: 'https://shop.example/hook' }])(
 
     expect(await stack.update({ ...DOCUMENT, groups }, DOCUMENT)).toBe('SUCCESS');
 
-    for (const [number, max_in_flight] of [1_000, 5].entries())
+    for (const [number, max_in_flight] of [null, 5].entries())
       expect((await stack.api.call(`GET ${path(number)}`)).json().settings).toMatchObject({
         lease: '10s',
         max_attempts: 9,

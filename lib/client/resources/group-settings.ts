@@ -31,7 +31,7 @@ export interface GroupSettings extends FilterOptions {
   };
   /** How long a member keeps messages without extending the lease; 30 s by default. */
   readonly lease?: Duration;
-  /** Messages that one member may have at a time; 1000 by default. */
+  /** Messages that one member may have at a time; 10,000 by default. */
   readonly maxInFlight?: number;
   /** A message is dead once a failure reaches this attempt count; 4 by default. */
   readonly maxAttempts?: number;

@@ -39,7 +39,6 @@ const GROUP_DEFAULTS: Readonly<Record<string, unknown>> = {
   on_failure: 'continue',
   fairness: 'none',
   lease: '30s',
-  max_in_flight: 1_000,
   max_attempts: 4,
   backoff: { base: '5s', factor: 2, cap: '5m' },
   match: 'all',

@@ -96,7 +96,7 @@ describe('a group declaration', () => {
 describe('a stored group', () => {
   test('without settings has the text that the last release reads', () => {
     expect(encodeGroup(parseGroup({}).settings), 'a new field needs a new layout').toBe(
-      '{"mode":"shared","ordering":"none","on_failure":"continue","fairness":"none","max_in_flight_per_key":null,"rate_per_key":null,"lease":"30s","max_in_flight":1000,"max_attempts":4,"max_delays":null,"backoff":{"base":"5s","factor":2,"cap":"5m"},"match":"all","match_unfiltered":false,"routing_key_globs":[],"dead_letter_exchange":null,"dead_letter_routing_key":null,"inactive_after":null}',
+      '{"mode":"shared","ordering":"none","on_failure":"continue","fairness":"none","max_in_flight_per_key":null,"rate_per_key":null,"lease":"30s","max_in_flight":null,"max_attempts":4,"max_delays":null,"backoff":{"base":"5s","factor":2,"cap":"5m"},"match":"all","match_unfiltered":false,"routing_key_globs":[],"dead_letter_exchange":null,"dead_letter_routing_key":null,"inactive_after":null}',
     );
   });
 });
