@@ -16,7 +16,7 @@ export interface WireRecord {
   readonly routingKey?: Uint8Array;
   readonly headers?: Uint8Array;
   readonly properties?: Uint8Array;
-  /** The exchange that routed the message. Only queues store it, so it never reaches a binary reader. Not a logical byte. */
+  /** The exchange that routed the message. Only queues store it, and no frame carries it. Not a logical byte. */
   readonly exchange?: Uint8Array;
 }
 
@@ -206,12 +206,20 @@ export function skipRecord(reader: VarintReader): number {
   return bytes + body;
 }
 
-/** Reads only the form of each record, which is faster than searching their bytes. */
 export function hasAnyHeaders(records: Uint8Array): boolean {
+  return hasAnyPart(records, HEADERS);
+}
+
+export function hasAnyExchange(records: Uint8Array): boolean {
+  return hasAnyPart(records, EXCHANGE);
+}
+
+/** Reads only the form of each record, which is faster than searching their bytes. */
+function hasAnyPart(records: Uint8Array, bit: number): boolean {
   const reader = new VarintReader(records);
   while (reader.position < records.length) {
     const length = reader.next('record length');
-    if (((records[reader.position] ?? 0) & HEADERS) !== 0) return true;
+    if (((records[reader.position] ?? 0) & bit) !== 0) return true;
     reader.position += length;
   }
   return false;

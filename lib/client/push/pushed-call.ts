@@ -5,9 +5,9 @@ import { asFields } from '../../wire/fields.ts';
 import { scanElements } from '../../wire/json-text.ts';
 import { invalid } from '../shared/client-error.ts';
 import type { JsonMembers } from '../shared/message.ts';
-import { membersOf, stringOf } from '../shared/message-object.ts';
+import { membersOf, recordOf, stringOf } from '../shared/message-object.ts';
 import { type Order, parseOrdering } from '../work/order.ts';
-import { DeliveredMessage } from '../work/received.ts';
+import { type DeliveredMessage, deliveredOf, deliveryOf } from '../work/received.ts';
 import { RawMessage } from './raw-message.ts';
 
 export interface PushedCall extends Order {
@@ -108,10 +108,7 @@ function batchCall(fields: CallFields, source: PushSource, bytes: Uint8Array): P
   const messages = scanElements(bytes, list).map(({ start }) => {
     const members = membersOf(bytes, start);
     const id = stringOf(bytes, members.get('id')) ?? '';
-    return [
-      new DeliveredMessage(bytes, members, { partition, sourceId: fields.source_id }),
-      id,
-    ] as const;
+    return [deliveredOf(bytes, members, { partition, sourceId: fields.source_id }), id] as const;
   });
   return callOf(fields, messages);
 }
@@ -136,7 +133,7 @@ function sqsMessage(record: SqsRecord, source: PushSource): DeliveredMessage {
   // Joined as text, so that numbers in the headers keep their digits.
   const bytes = encodeUtf8(`${fields.slice(0, -1)},"headers":{${headers.join()}}}`);
   const partition = partitionOf(varve.stream, source);
-  return new DeliveredMessage(bytes, membersOf(bytes, 0), { partition, sourceId: varve.source_id });
+  return deliveredOf(bytes, membersOf(bytes, 0), { partition, sourceId: varve.source_id });
 }
 
 /** The `raw` format. Only the id and the body are signed. */
@@ -175,9 +172,10 @@ export function decodeRaw(
   });
   const bytes = encodeUtf8(fields);
   const stream = text('varve-stream') ?? '';
-  const message = new RawMessage(bytes, membersOf(bytes, 0), {
-    sourceId: text('varve-source-id'),
-    partition: partitionOf(stream, source),
+  const members = membersOf(bytes, 0);
+  const origin = { sourceId: text('varve-source-id'), partition: partitionOf(stream, source) };
+  const message = new RawMessage(deliveryOf(bytes, members, origin), {
+    ...recordOf(bytes, members),
     body,
   });
   return callOf({ stream, group: text('varve-group') }, [[message, id]]);

@@ -292,7 +292,7 @@ function chunksOf({ count, records, position, isBlock }: Frame) {
   throw badAnswer(`the block at offset ${base} does not match its frame`);
 }
 
-function wellFormed<Value>(decode: () => Value): Value {
+export function wellFormed<Value>(decode: () => Value): Value {
   try {
     return decode();
   } catch (cause) {

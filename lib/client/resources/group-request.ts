@@ -20,7 +20,8 @@ export interface GroupPlace extends DeliveryTools {
   readonly path: (...steps: readonly string[]) => string;
 }
 
-export interface GroupRequest extends Pick<ClientRequest, 'method' | 'query' | 'waitMs'> {
+export interface GroupRequest
+  extends Pick<ClientRequest, 'method' | 'query' | 'headers' | 'waitMs'> {
   readonly steps?: readonly string[];
   readonly body?: object;
   /** The lease that runs, or may begin, during this request. */

@@ -1,5 +1,6 @@
 /** Sends a JSON request, and reports the warnings of its body and its response. */
 
+import { splitClaim } from '../../wire/binary-claim.ts';
 import type { DeliveryTools } from '../publish/publish-delivery.ts';
 import { reportNamedWarnings } from '../resources/named-warnings.ts';
 import { requireJsonSafe } from '../shared/options.ts';
@@ -30,7 +31,7 @@ export function jsonText(body: object | string): string {
 
 /** The caller's decoder reports a malformed response. */
 function parseIfWarning(bytes: Uint8Array): unknown {
-  const text = new TextDecoder().decode(bytes);
+  const text = new TextDecoder().decode(splitClaim(bytes).json);
   try {
     return text.includes('"warnings"') ? JSON.parse(text) : undefined;
   } catch {

@@ -1,5 +1,6 @@
 /** Sends a group receive. A retry with the same request id returns the same claim (SPEC S2). */
 
+import { BINARY_CLAIM_TYPE } from '../../wire/binary-claim.ts';
 import type { Gap } from '../read/page.ts';
 import { askGroup, type GroupPlace } from '../resources/group-request.ts';
 import type { Terms } from '../resources/group-settings.ts';
@@ -9,6 +10,8 @@ import type { Retrying } from '../transport/retry.ts';
 import type { Settlement } from './claim.ts';
 import { parseOrdering } from './order.ts';
 import { decodeReceived, type Received } from './received.ts';
+
+const HEADERS = { accept: `${BINARY_CLAIM_TYPE}, application/json` };
 
 export interface ReceiveRequest {
   readonly member: string | undefined;
@@ -54,7 +57,13 @@ export function receive(
       keeps_order: keepsOrder || undefined,
     },
   });
-  const request = { method: 'POST', steps: ['receive'], signal, ...waiting(waitSeconds) } as const;
+  const request = {
+    method: 'POST',
+    steps: ['receive'],
+    headers: HEADERS,
+    signal,
+    ...waiting(waitSeconds),
+  } as const;
   if (!isRepeated || typeof lease !== 'number') return askGroup(place, request, decodeReceived);
   // The failed request may have made a claim, whose lease would end if its retry hung in a long wait.
   return askGroup(place, { ...request, leaseMs: lease, again: waiting(0) }, decodeReceived);

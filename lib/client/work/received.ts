@@ -1,6 +1,10 @@
-/** Decodes the response to a group receive (SPEC S2, S9). */
+/** Decodes the response to a group receive (SPEC S2, S9, S55). */
+import { type ClaimCounts, splitClaim } from '../../wire/binary-claim.ts';
+import { decodeFrames } from '../../wire/frame.ts';
 import { scanElements } from '../../wire/json-text.ts';
-import { type Gap, integer, parseGap } from '../read/page.ts';
+import { decodeRecord, type WireRecord } from '../../wire/record.ts';
+import { VarintReader } from '../../wire/varint.ts';
+import { type Gap, integer, parseGap, wellFormed } from '../read/page.ts';
 import { badAnswer } from '../shared/client-error.ts';
 import { Message } from '../shared/message.ts';
 import {
@@ -13,6 +17,19 @@ import {
   textOf,
 } from '../shared/message-object.ts';
 
+/** What the messages of one batch share. */
+interface Origin {
+  readonly sourceId?: string | undefined;
+  readonly partition?: number | undefined;
+}
+
+interface Delivery extends Origin {
+  readonly offset: number;
+  readonly timestamp: number;
+  readonly attempt?: number | undefined;
+  readonly delays?: number | undefined;
+}
+
 export class DeliveredMessage<Payload = unknown> extends Message<Payload> {
   /** The delivery attempt, from 1. */
   readonly attempt: number;
@@ -21,36 +38,41 @@ export class DeliveredMessage<Payload = unknown> extends Message<Payload> {
   /** Set for super streams. */
   readonly partition: number | undefined;
 
-  /** The `sourceId` is outside the message's fields. In a push call so is the `partition`, and in one format the `body`. */
-  constructor(
-    source: Uint8Array,
-    fields: Members,
-    {
-      sourceId,
-      partition,
-      body,
-    }: {
-      readonly sourceId?: string | undefined;
-      readonly partition?: number | undefined;
-      readonly body?: Uint8Array;
-    } = {},
-  ) {
-    super(
-      { ...placeOf(source, fields), sourceId },
-      { ...recordOf(source, fields), ...(body && { body }) },
-    );
-    const count = (name: string) => {
-      const text = textOf(source, fields.get(name));
-      return text === undefined ? undefined : integer(text, name);
-    };
-    this.attempt = count('attempt') ?? 1;
-    this.delays = count('delays') ?? 0;
-    this.partition = partition ?? count('partition');
+  constructor(delivery: Delivery, record: WireRecord) {
+    super(delivery, record);
+    this.attempt = delivery.attempt ?? 1;
+    this.delays = delivery.delays ?? 0;
+    this.partition = delivery.partition;
   }
 
   get redelivered(): boolean {
     return this.attempt > 1 || this.delays > 0;
   }
+}
+
+/** Decodes a message of the API's JSON. */
+export function deliveredOf(source: Uint8Array, fields: Members, origin: Origin): DeliveredMessage {
+  return new DeliveredMessage(deliveryOf(source, fields, origin), recordOf(source, fields));
+}
+
+/** In a push call, the `partition` is outside the message's fields. */
+export function deliveryOf(
+  source: Uint8Array,
+  fields: Members,
+  { sourceId, partition }: Origin,
+): Delivery {
+  return {
+    ...placeOf(source, fields),
+    sourceId,
+    attempt: countOf(source, fields, 'attempt'),
+    delays: countOf(source, fields, 'delays'),
+    partition: partition ?? countOf(source, fields, 'partition'),
+  };
+}
+
+function countOf(source: Uint8Array, fields: Members, name: string): number | undefined {
+  const text = textOf(source, fields.get(name));
+  return text === undefined ? undefined : integer(text, name);
 }
 
 export interface Received {
@@ -70,10 +92,13 @@ export interface Received {
 }
 
 /** `{"claim":"…","deadline":…,"member":"…","messages":[…],"committed":4,"poll_after_ms":0}` */
-export function decodeReceived(bytes: Uint8Array): Received {
+export function decodeReceived(response: Uint8Array): Received {
+  const { json: bytes, frames } = splitClaim(response);
   return decodedAnswer('the body', () => {
     const fields = membersOf(bytes, 0);
-    const messages = deliveredIn(bytes, fields, 'poll_after_ms');
+    const messages = frames
+      ? wellFormed(() => framedIn(bytes, fields, frames))
+      : deliveredIn(bytes, fields, 'poll_after_ms');
     const claim = fields.get('claim');
     const gap = textOf(bytes, fields.get('gap'));
     const turnAfterMs = Number(textOf(bytes, fields.get('turn_after_ms')));
@@ -89,6 +114,32 @@ export function decodeReceived(bytes: Uint8Array): Received {
   });
 }
 
+function framedIn(
+  json: Uint8Array,
+  fields: Members,
+  frames: Uint8Array,
+): readonly DeliveredMessage[] {
+  const sourceId = stringOf(json, fields.get('source_id'));
+  const partition = countOf(json, fields, 'partition');
+  const redeliveries: ClaimCounts['redeliveries'] = JSON.parse(
+    textOf(json, fields.get('redeliveries')) ?? '',
+  );
+  const again = new Map(redeliveries.map((one) => [one.offset, one]));
+  const messages: DeliveredMessage[] = [];
+  for (const { position, count, records } of decodeFrames(frames)) {
+    if (position === undefined) throw badAnswer('a frame has no position');
+    const { base, timestampMs: timestamp } = position;
+    const reader = new VarintReader(records);
+    for (let offset = base; offset < base + count; offset++) {
+      const { attempt, delays } = again.get(offset) ?? {};
+      const delivery = { offset, timestamp, sourceId, partition, attempt, delays };
+      messages.push(new DeliveredMessage(delivery, decodeRecord(reader)));
+    }
+  }
+  if (messages.length !== countOf(json, fields, 'count')) throw badAnswer('the body is truncated');
+  return messages;
+}
+
 /** The absence of the response's last field means truncation. */
 export function deliveredIn(
   bytes: Uint8Array,
@@ -98,7 +149,7 @@ export function deliveredIn(
   const messages = fields.get('messages');
   if (messages === undefined || !fields.has(lastField)) throw badAnswer('the body is truncated');
   const sourceId = stringOf(bytes, fields.get('source_id'));
-  return scanElements(bytes, messages.start).map(
-    ({ start }) => new DeliveredMessage(bytes, membersOf(bytes, start), { sourceId }),
+  return scanElements(bytes, messages.start).map(({ start }) =>
+    deliveredOf(bytes, membersOf(bytes, start), { sourceId }),
   );
 }

@@ -8,18 +8,27 @@ import type { ReceiveRequest } from '../../../services/groups/receive/receive-re
 import type { Settled } from '../../../services/groups/settle-claim.ts';
 import type { SettlementRequest } from '../../../services/groups/settlement-request.ts';
 import { LogError } from '../../../services/shared/log-error.ts';
+import { BINARY_CLAIM_TYPE } from '../../../wire/binary-claim.ts';
 import { pollLifetime } from '../access/guard.ts';
 import type { Schema } from '../openapi/operation.ts';
 import { boundedWait, LARGE_PAGE_BYTES, pageBytesMax } from '../read/page-limits.ts';
-import type { Json } from '../schemas/lazy.ts';
+import { acceptsBinaryClaim } from '../read/read-format.ts';
+import { type Json, lazy } from '../schemas/lazy.ts';
 import { waitMs } from '../schemas/wait.ts';
 import { jsonBody } from '../shared/control-body.ts';
 import type { RouteRequest } from '../shared/request.ts';
-import { JSON_HEADERS, okResponse, responseHeaders } from '../shared/response.ts';
+import {
+  JSON_HEADERS,
+  okResponse,
+  type PlainResponse,
+  piecesResponse,
+  responseHeaders,
+} from '../shared/response.ts';
 import type { Route } from '../shared/route.ts';
-import { defineRoute, describeJson, json, noContent, rawResponse } from '../shared/route.ts';
+import { defineRoute, json, noContent, rawResponse } from '../shared/route.ts';
 import {
   acknowledgeClaimSchema,
+  binaryClaim,
   extendClaimSchema,
   extended,
   leaveQuery,
@@ -32,7 +41,8 @@ import {
 import { acknowledgementOf, leaseMs, receiveOf, rejectionOf, requeueOf } from './claim-body.ts';
 import type { Action, Target } from './group-target.ts';
 import { operationOf, subpath } from './group-target.ts';
-import type { ReceivedResponse } from './received-json.ts';
+import { receivedFrames } from './received-frames.ts';
+import type { ReceivedForm, ReceivedResponse } from './received-json.ts';
 import { receivedJson } from './received-json.ts';
 
 type ReceiveOptions = Omit<ReceiveRequest, 'stream' | 'group' | 'partition'>;
@@ -82,7 +92,13 @@ export function claimRoutes<Reference>(target: ClaimTarget<Reference>): Route[] 
         bytesMax: SETTLEMENT_BODY_BYTES_MAX,
       }),
       response: rawResponse({
-        200: describeJson('A batch, possibly empty.', target.receivedSchema),
+        200: {
+          description: `A batch, possibly empty. If \`Accept\` names \`${BINARY_CLAIM_TYPE}\`, a batch with messages has that form.`,
+          content: {
+            'application/json': { schema: lazy(target.receivedSchema) },
+            [BINARY_CLAIM_TYPE]: { schema: binaryClaim },
+          },
+        },
       }),
       errors: [...target.errors, 'claim_lost', 'too_many_claims', 'push_enabled', 'not_acceptable'],
       example: { body: '{"member":"grace","max":10}' },
@@ -90,14 +106,13 @@ export function claimRoutes<Reference>(target: ClaimTarget<Reference>): Route[] 
         const format = query.body_format ?? query.body;
         const receive: Receive = (options, signal) =>
           target.receive(components, { ...target.reference(params), ...options }, signal);
-        const bytes = receivedJson(await receiveAndYield(request, receive, receiveOf(body)), {
+        return respond(request, await receiveAndYield(request, receive, receiveOf(body)), {
           base64: format === 'base64',
           parsed: format === 'parsed',
           isQueue: target.isQueue,
           waited: waitMs(body.wait) > 0,
           bytesMax: request.ingress?.responseBytesMax,
         });
-        return okResponse(bytes, responseHeaders(request, JSON_HEADERS));
       },
     }),
     ...settlementRoutes(target),
@@ -120,6 +135,18 @@ export function claimRoutes<Reference>(target: ClaimTarget<Reference>): Route[] 
       },
     }),
   ];
+}
+
+function respond(
+  request: RouteRequest,
+  received: ReceivedResponse,
+  form: ReceivedForm,
+): PlainResponse {
+  const { delivered } = received;
+  if (delivered === undefined || !acceptsBinaryClaim(request.raw.headers.get('accept')))
+    return okResponse(receivedJson(received, form), responseHeaders(request, JSON_HEADERS));
+  const pieces = receivedFrames(received, delivered, form);
+  return piecesResponse(pieces, responseHeaders(request, { 'content-type': BINARY_CLAIM_TYPE }));
 }
 
 function settlementRoutes<Reference>(target: ClaimTarget<Reference>): Route[] {

@@ -39,7 +39,11 @@ export function receivedJson(
   if (bytes.length <= bytesMax || form.base64) return bytes;
   const smaller = render(received, { ...form, base64: true });
   if (smaller.length <= bytesMax) return smaller;
-  throw new LogError(
+  throw batchTooLarge();
+}
+
+export function batchTooLarge(): LogError {
+  return new LogError(
     'the keys and headers of this batch exceed the gateway response limit; lower max',
     { code: 'not_acceptable', sideEffects: 'possible', details: { field: 'max' } },
   );
@@ -49,15 +53,22 @@ function render(
   received: ReceivedResponse,
   { base64, parsed, waited, isQueue }: ReceivedForm,
 ): Uint8Array<ArrayBuffer> {
-  const { delivered, gap, clamped, committed, member, isCut, location, turnAfterMs } = received;
-  const pollAfterMs = Math.min(turnAfterMs ?? POLL_AFTER_MS, POLL_AFTER_MS);
+  const { delivered, location } = received;
   const writer = new ByteWriter(
     (delivered?.chunks ?? []).reduce(
       (sum, { bytes, count }) => sum + bytes + count * MESSAGE_FIELD_BYTES,
       RESPONSE_FIELD_BYTES,
     ),
   );
-  const claimed = {
+  writer.utf8(`${JSON.stringify(claimFields(received)).slice(0, -1)},"messages":[`);
+  if (delivered !== undefined) writeBatch(writer, delivered, { base64, parsed, location, isQueue });
+  writer.utf8(`],${JSON.stringify(progressFields(received, waited)).slice(1)}`);
+  return writer.finish();
+}
+
+/** The fields before the messages. */
+export function claimFields({ delivered, member, location }: ReceivedResponse): object {
+  return {
     claim: delivered?.token ?? null,
     deadline: delivered?.claim.deadlineMs ?? null,
     member,
@@ -66,17 +77,19 @@ function render(
     ...(delivered?.ordering !== 'none' && { ordering: delivered?.ordering }),
     ...(delivered?.isSingleActive && { single_active: true }),
   };
-  writer.utf8(`${JSON.stringify(claimed).slice(0, -1)},"messages":[`);
-  if (delivered !== undefined) writeBatch(writer, delivered, { base64, parsed, location, isQueue });
-  const fields = {
+}
+
+/** The fields after the messages. */
+export function progressFields(received: ReceivedResponse, waited: boolean): object {
+  const { delivered, gap, clamped, committed, isCut, turnAfterMs } = received;
+  const pollAfterMs = Math.min(turnAfterMs ?? POLL_AFTER_MS, POLL_AFTER_MS);
+  return {
     ...(gap && { gap: serializeGap(gap) }),
     ...(clamped && { clamped }),
     committed,
     turn_after_ms: turnAfterMs,
     poll_after_ms: delivered === undefined && !waited && !isCut ? pollAfterMs : 0,
   };
-  writer.utf8(`],${JSON.stringify(fields).slice(1)}`);
-  return writer.finish();
 }
 
 export function writeBatch(

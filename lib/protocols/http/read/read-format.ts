@@ -1,5 +1,6 @@
-/** Content negotiation for reads. */
+/** Content negotiation for reads and receives. */
 import { LogError } from '../../../services/shared/log-error.ts';
+import { BINARY_CLAIM_TYPE } from '../../../wire/binary-claim.ts';
 import { BLOCKS_PARAMETER, MESSAGES_TYPE } from '../../../wire/frame.ts';
 
 export const READ_FORMATS = ['json', 'ndjson', 'sse', 'text', 'binary', 'cloudevents'] as const;
@@ -36,11 +37,20 @@ export function negotiateFormat(accept: string | null): ReadFormat {
 
 /** Whether a binary page may contain stored blocks (SPEC LR10). */
 export function acceptsBlocks(accept: string | null): boolean {
-  const ranges = (accept ?? '').split(',').map(parseRange);
-  return ranges.some(
-    ({ range, parameters, quality }) =>
-      range === MESSAGES_TYPE && quality > 0 && parameters.includes(BLOCKS_PARAMETER),
+  return rangesOf(accept, MESSAGES_TYPE).some(({ parameters }) =>
+    parameters.includes(BLOCKS_PARAMETER),
   );
+}
+
+/** Whether a receive may be answered in the binary form (SPEC S55). */
+export function acceptsBinaryClaim(accept: string | null): boolean {
+  return rangesOf(accept, BINARY_CLAIM_TYPE).length > 0;
+}
+
+/** The ranges that accept this type by its name. */
+function rangesOf(accept: string | null, type: string): readonly Acceptable[] {
+  const ranges = (accept ?? '').split(',').map(parseRange);
+  return ranges.filter(({ range, quality }) => range === type && quality > 0);
 }
 
 function parseRange(text: string): Acceptable {
