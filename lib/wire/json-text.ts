@@ -127,7 +127,7 @@ function plainName(source: Uint8Array, start: number, end: number): string | und
   return name;
 }
 
-function decodeName(quoted: Uint8Array): string {
+export function decodeName(quoted: Uint8Array): string {
   const text = decoder.decode(quoted);
   return text.includes('\\') ? String(JSON.parse(text)) : text.slice(1, -1);
 }
@@ -138,12 +138,12 @@ function skipSpace(source: Uint8Array, start: number): number {
   return position;
 }
 
-function skipComma(source: Uint8Array, start: number): number {
+export function skipComma(source: Uint8Array, start: number): number {
   const position = skipSpace(source, start);
   return source[position] === COMMA ? skipSpace(source, position + 1) : position;
 }
 
-function skipString(source: Uint8Array, start: number): number {
+export function skipString(source: Uint8Array, start: number): number {
   let position = start + 1;
   while (source[position] !== QUOTE) {
     position += source[position] === BACKSLASH ? 2 : 1;
@@ -152,7 +152,7 @@ function skipString(source: Uint8Array, start: number): number {
   return position + 1;
 }
 
-function skipValue(source: Uint8Array, start: number): number {
+export function skipValue(source: Uint8Array, start: number): number {
   const byte = source[start];
   if (byte === QUOTE) return skipString(source, start);
   return byte === OPEN_ARRAY || byte === OPEN_OBJECT

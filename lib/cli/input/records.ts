@@ -3,9 +3,10 @@
 import { Buffer } from 'node:buffer';
 import type { OutgoingMessage } from '../../client/publish/outgoing-message.ts';
 import { OWN_TIMESTAMP } from '../../client/publish/outgoing-message.ts';
-import { type Members, recordOf, stringOf, textOf } from '../../client/shared/message-object.ts';
+import { type Members, recordOf } from '../../client/shared/message-object.ts';
 import { isJsonText, jsonValueEnd } from '../../wire/json-grammar.ts';
-import { type JsonPiece, scanElements, scanFields } from '../../wire/json-text.ts';
+import { JsonPath } from '../../wire/json-path.ts';
+import { type JsonPiece, scanFields } from '../../wire/json-text.ts';
 import { IDEMPOTENCY_KEY_BYTES_MAX } from '../../wire/request-limits.ts';
 import { firstCharacter } from './lines.ts';
 
@@ -13,29 +14,11 @@ function fieldsOf(body: Buffer): ReadonlyMap<string, JsonPiece> {
   return firstCharacter(body) === '{' && isJsonText(body) ? valuesOf(body, 0) : new Map();
 }
 
-/** A field whose own name has dots takes precedence over a nested one. */
-function find(body: Buffer, start: number, path: string): JsonPiece | undefined {
-  const kind = firstCharacter(body.subarray(start));
-  if (kind !== '{' && kind !== '[') return undefined;
-  const fields =
-    kind === '{'
-      ? valuesOf(body, start)
-      : new Map(scanElements(body, start).map((item, at) => [`${at}`, item]));
-  if (fields.has(path)) return fields.get(path);
-  for (const [name, value] of fields) {
-    const found =
-      path.startsWith(`${name}.`) && find(body, value.start, path.slice(name.length + 1));
-    if (found) return found;
-  }
-  return undefined;
-}
-
-/** Uses the field's source text, so a large numeric id is not rounded. */
 export function keyOf(body: Buffer, path: string, flag = '--key-field'): string | undefined {
-  const piece = isJsonText(body) ? find(body, 0, path) : undefined;
-  const text = textOf(body, piece) ?? '';
-  if (text.startsWith('"')) return stringOf(body, piece);
-  if (/^[-0-9]/.test(text)) return text;
+  const field = isJsonText(body) ? new JsonPath(path) : undefined;
+  const key = field?.text(body);
+  if (key !== undefined) return key;
+  const piece = field?.find(body);
   const names = [...fieldsOf(body).keys()].slice(0, 20).join(', ');
   throw new Error(
     `${flag} needs a JSON object whose field "${path}" is a string or number${names && !piece ? `; this one has ${names}` : ''}`,

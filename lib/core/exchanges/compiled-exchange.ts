@@ -15,6 +15,8 @@ import {
 import { TopicTrie } from './topic-trie.ts';
 
 export interface RoutedMessage {
+  /** A super stream takes the message even without a key (SPEC IN73). */
+  readonly mayLackKey?: boolean;
   /** The routing key, `CC` and `BCC`: each once. */
   readonly keys: readonly string[];
   readonly headers: RoutedHeaders;

@@ -100,3 +100,6 @@ export const FILTER_DEPTH_MAX = 16;
 
 /** The `reasons` of one nack. Each is a row, and all of them must fit in one write. */
 export const NACK_REASONS_MAX = 12;
+
+/** The longest key that `key_field` takes from a body (SPEC IN73). */
+export const FIELD_KEY_BYTES_MAX = 1_024;

@@ -66,11 +66,14 @@ export function partitionMatcher({ name, superStreamId, layout }: SuperStream): 
       id: partitionId(superStreamId, number),
     }));
 
-  function choose({ key, keys }: RoutedMessage, isForwarded: boolean): readonly number[] {
+  function choose(
+    { key, keys, mayLackKey }: RoutedMessage,
+    isForwarded: boolean,
+  ): readonly number[] {
     const named = keys.flatMap((routingKey) => numberByKey.get(routingKey) ?? []);
     if (layout.bindingKeys) return named;
     if (key) return [hashPartition(key, layout.partitions)];
-    if (named.length > 0 || !isForwarded) return named;
+    if (named.length > 0 || !(isForwarded || mayLackKey)) return named;
     // The publisher chose the routing key without knowing of the partitions.
     return [hashPartition(encoder.encode(keys[0]), layout.partitions)];
   }

@@ -63,6 +63,10 @@ export interface BuiltBatch {
   readonly keys?: readonly MessageKey[] | undefined;
   /** The messages that have headers, for the warnings that depend on the destination. */
   readonly sentHeaders?: readonly SentHeaders[];
+  /** The number of messages in which `key_field` found no key (SPEC IN75). */
+  readonly unkeyed?: number;
+  /** The number of messages in which `messages_field` found no array. */
+  readonly unsplit?: number;
 }
 
 const LINE_FEED = 0x0a;

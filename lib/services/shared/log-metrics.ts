@@ -30,6 +30,13 @@ export interface LogMetrics {
   readonly duplicateValues: Counter;
   readonly earlyEvictions: Counter;
   readonly outOfOrderMessages: Counter;
+  readonly unkeyedMessages: Counter;
+  readonly unsplitMessages: Counter;
+  /** For a request in which no message had the field (SPEC IN75). */
+  reportMissingKeyField(
+    request: { readonly path: string; readonly key_field: string; readonly count: number },
+    nowMs: number,
+  ): void;
   readonly rejectedAppends: { readonly [Code in RejectionCode]: Counter };
   readonly commitAppends: Histogram;
   readonly commitBytes: Histogram;
@@ -148,6 +155,7 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
     ...groupMetrics(meter),
     ...pushMetrics(meter),
     ...dropMetrics(meter, telemetry),
+    ...fieldMetrics(meter, telemetry),
     reportFailedCheck: (details) => telemetry?.error('leases_failed', details),
     reportFailedRelease: (details) => telemetry?.error('release_failed', details),
     reportFailedSchedule: (details) => telemetry?.error('schedule_failed', details),
@@ -156,6 +164,7 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
 }
 
 const LOG_EVERY_MS = 10_000;
+const MISSING_FIELD_LOG_EVERY_MS = 60_000;
 const DEATH_LINES_MAX = 100;
 
 /** A TTL or a length limit asks for these removals, so they raise no alarm. */
@@ -163,8 +172,8 @@ export function isAskedFor(reason: string): boolean {
   return reason === 'expired' || reason === 'maxlen' || reason === 'maxlenbytes';
 }
 
-/** Logs each source at most `linesMax` times in {@link LOG_EVERY_MS}. Its next line includes the counts left out. */
-function throttledLog(telemetry: Telemetry | undefined, linesMax: number) {
+/** Logs each source at most `linesMax` times in `everyMs`. Its next line includes the counts left out. */
+function throttledLog(telemetry: Telemetry | undefined, linesMax: number, everyMs = LOG_EVERY_MS) {
   const sources = new LRUCache<string, { sinceMs: number; lines: number; count: number }>({
     maxSize: 1_000,
     sizeCalculation: () => 1,
@@ -173,7 +182,7 @@ function throttledLog(telemetry: Telemetry | undefined, linesMax: number) {
     const key = JSON.stringify(source);
     const seen = sources.get(key) ?? { sinceMs: nowMs, lines: 0, count: 0 };
     sources.set(key, seen);
-    if (Math.abs(nowMs - seen.sinceMs) >= LOG_EVERY_MS)
+    if (Math.abs(nowMs - seen.sinceMs) >= everyMs)
       Object.assign(seen, { sinceMs: nowMs, lines: 0 });
     seen.count += count;
     if (++seen.lines > linesMax) return;
@@ -236,6 +245,24 @@ function dropMetrics(
       dropped[drop.reason].add(drop.count);
       telemetry?.warn('messages_dropped', drop);
     },
+  };
+}
+
+function fieldMetrics(
+  meter: Meter,
+  telemetry: Telemetry | undefined,
+): Pick<LogMetrics, 'unkeyedMessages' | 'unsplitMessages' | 'reportMissingKeyField'> {
+  const log = throttledLog(telemetry, 1, MISSING_FIELD_LOG_EVERY_MS);
+  return {
+    unkeyedMessages: meter.counter({
+      name: 'varve_unkeyed_messages_total',
+      help: 'Messages in which key_field found no key.',
+    }),
+    unsplitMessages: meter.counter({
+      name: 'varve_unsplit_messages_total',
+      help: 'Bodies or lines in which messages_field found no array, and that became one message.',
+    }),
+    reportMissingKeyField: (request, nowMs) => log('key_field_missing', request, nowMs),
   };
 }
 

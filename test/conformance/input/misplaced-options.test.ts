@@ -84,8 +84,8 @@ test.for([
 });
 
 test.for([
-  [`{"a": 1}\n${DELAYED}`, 'application/x-ndjson', 'line 2'],
-  [`[{"a": 1}, ${DELAYED}]`, JSON_TYPE, 'messages[1]'],
+  [`{"json": 1}\n${DELAYED}`, 'application/x-ndjson', 'line 2'],
+  [`[{"json": 1, "delay": null}, ${DELAYED}]`, JSON_TYPE, 'messages[1]'],
 ])('IN24: the refusal of %j as %s names %s', async ([body, type, place], { api }) => {
   const { detail } = await publish(api, { 'content-type': type }, { body });
 

@@ -81,6 +81,24 @@ describe('a failing partition', () => {
     });
   });
 
+  test.for(['key_field=user', 'key_field=user&messages_field=batch'])(
+    'IN76: asks a producer with %s to retry',
+    async (query) => {
+      const api = openBroken(new Map([['o-2', 'none' as const]]));
+      await declareSuper(api, 'o', { partitions: 3 });
+      const events = SIX.map(({ key }) => ({ user: key }));
+      const body = query.includes('batch') ? { batch: events } : events;
+      const answer = await api.call(`POST ${superStreamPath('o')}/messages?${query}`, { body });
+      expect(told(answer)).toMatchObject({
+        status: 503,
+        retryable: true,
+        side_effects: 'possible',
+        partitions: [{ outcome: 'stored' }, { outcome: 'stored' }, { outcome: 'failed' }],
+      });
+      expect(answer.headers.has('retry-after')).toBe(true);
+    },
+  );
+
   test('SS5 P7: fails the request when all partitions fail, with the worst side effects', async () => {
     const api = openBroken(
       new Map([

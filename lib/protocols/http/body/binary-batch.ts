@@ -29,7 +29,7 @@ export function parseBinaryBatch(
   source: Uint8Array,
   builder = new PublishBuilder(),
 ): ParsedPublish {
-  builder.rejectParameters(['key', 'routing_key']);
+  builder.rejectParameters(['key', 'key_field', 'routing_key']);
   try {
     const plain = builder.hasDefaults ? undefined : plainFrame(source);
     if (plain !== undefined) return { built: plain, options: {} };

@@ -16,8 +16,8 @@ import {
   visitFields,
 } from '../../../wire/json-text.ts';
 import { bufferOf, exactValue, isArrayAt, isObjectAt, jsonSequence, pieceOf } from './json-body.ts';
-import { addMessageObject } from './message-object.ts';
-import { addJson } from './plain-json.ts';
+import { addMessageObject, intendedField } from './message-object.ts';
+import { addJson, isMessageObject, JsonRecords, refuseMessageObject } from './plain-json.ts';
 import type { PublishBuilder } from './publish-builder.ts';
 import type { ParsedPublish } from './publish-options.ts';
 import { PUBLISH_OPTIONS, parseEnvelopeOptions } from './publish-options.ts';
@@ -27,14 +27,16 @@ const MESSAGES = 'messages';
 const QUOTED_MESSAGES = Buffer.from(`"${MESSAGES}"`);
 
 export function parseJsonPublish(source: Uint8Array, builder: PublishBuilder): ParsedPublish {
+  const records = new JsonRecords(builder);
   let index = 0;
+  let areEnvelopes = true;
   for (const value of jsonSequence(source, 'the body')) {
     if (value === source) return parseDocument(source, builder);
-    if (isEnvelope(value))
-      throw mistakenEnvelope('the body', 'the body has an envelope among several JSON objects');
-    addJson(builder, value, `messages[${index++}]`);
+    areEnvelopes &&= isEnvelope(value);
+    records.add(value, `messages[${index++}]`);
   }
-  return { built: builder.finish(), options: {} };
+  if (areEnvelopes) throw mistakenEnvelope('the body', 'the body has several envelopes');
+  return records.finish();
 }
 
 /** Accepts any bytes, and rules out most of them without parsing. */
@@ -42,7 +44,23 @@ export function isEnvelope(body: Uint8Array): boolean {
   const isObject = isObjectAt(body, { start: skipSpace(body, 0) });
   if (!isObject || !bufferOf(body).includes(QUOTED_MESSAGES) || !isJsonText(body)) return false;
   const { messages } = inspect(body);
-  return messages !== undefined && isArrayAt(body, messages);
+  return messages !== undefined && fitsEnvelope(body);
+}
+
+/** Whether the object has nothing but options, fields of a message and arrays of message objects (SPEC IN77). */
+function fitsEnvelope(source: Uint8Array): boolean {
+  return scanFields(source, 0).every(
+    ({ name, value }) =>
+      Object.hasOwn(PUBLISH_OPTIONS, name) ||
+      intendedField(name) !== undefined ||
+      hasMessageObjects(source, value),
+  );
+}
+
+function hasMessageObjects(source: Uint8Array, value: JsonPiece): boolean {
+  if (!isArrayAt(source, value)) return false;
+  const { elements } = scanFirstElements(source, value.start, MESSAGES_PER_REQUEST_MAX);
+  return elements.every(({ start }) => isMessageObject(source, start));
 }
 
 function parseDocument(source: Uint8Array, builder: PublishBuilder): ParsedPublish {
@@ -52,9 +70,10 @@ function parseDocument(source: Uint8Array, builder: PublishBuilder): ParsedPubli
     throw mistakenEnvelope('the body', 'the body must be a JSON object or array');
   const { messages, options, unknown, suspect } = inspect(source);
   if (messages === undefined) {
-    if (suspect !== undefined)
+    if (suspect !== undefined && fitsEnvelope(source))
       throw mistakenEnvelope(suspect, `field ${quote(suspect)} suggests a publish envelope`);
     addJson(builder, source, 'the message');
+    refuseMessageObject(source, 'the message');
     return { built: builder.finish(), options: {} };
   }
   builder.rejectParameters();
@@ -110,10 +129,11 @@ function parseArray(source: Uint8Array, builder: PublishBuilder): ParsedPublish 
   if (elements.length === 0) return { built: EMPTY_BATCH, options: {} };
   if (areMessageObjects(source, elements))
     throw mistakenEnvelope('the body', 'the body is an array of message objects');
+  const records = new JsonRecords(builder);
   elements.forEach(({ start, end }, index) => {
-    addJson(builder, source.subarray(start, end), `messages[${index}]`);
+    records.add(source.subarray(start, end), `messages[${index}]`);
   });
-  return { built: builder.finish(), options: {} };
+  return records.finish();
 }
 
 function areMessageObjects(source: Uint8Array, elements: readonly JsonPiece[]): boolean {
@@ -131,7 +151,7 @@ function hasKeyField(source: Uint8Array, { start }: JsonPiece): boolean {
   return scanFields(source, start).some(({ name }) => name === 'idempotency_key');
 }
 
-function elementsOf(source: Uint8Array, start: number): readonly JsonPiece[] {
+export function elementsOf(source: Uint8Array, start: number): readonly JsonPiece[] {
   const { elements, count } = scanFirstElements(source, start, MESSAGES_PER_REQUEST_MAX);
   if (count > MESSAGES_PER_REQUEST_MAX) throw tooManyMessages(count);
   return elements;

@@ -5,18 +5,19 @@
 
 import { bufferOf, jsonSequence, pieceOf } from './json-body.ts';
 import { addMessageObject } from './message-object.ts';
-import { addJson } from './plain-json.ts';
+import { JsonRecords } from './plain-json.ts';
 import { PublishBuilder } from './publish-builder.ts';
 import type { ParsedPublish } from './publish-options.ts';
 
 export function parseNdjson(source: Uint8Array, builder = new PublishBuilder()): ParsedPublish {
+  const records = new JsonRecords(builder);
   for (const { number, start, end } of splitLines(source)) {
     const fieldPath = `line ${number}`;
     for (const body of jsonSequence(source.subarray(start, end), fieldPath, number)) {
-      addJson(builder, body, fieldPath);
+      records.add(body, fieldPath);
     }
   }
-  return { built: builder.finish(), options: {} };
+  return records.finish();
 }
 
 export function parseMessageLines(
@@ -47,7 +48,7 @@ interface Line {
 }
 
 /** Skips blank lines, which still count in line numbers. */
-function* splitLines(body: Uint8Array): Generator<Line, void, void> {
+export function* splitLines(body: Uint8Array): Generator<Line, void, void> {
   // `Buffer` searches with `memchr`.
   const source = bufferOf(body);
   let [number, start] = [1, 0];

@@ -6,13 +6,14 @@ import { REQUEST_BYTES_MAX } from '../../../wire/request-limits.ts';
 import { parseBinaryBatch } from './binary-batch.ts';
 import { hasEventHeaders, parseBinaryEvent } from './binary-event.ts';
 import { skipBatch } from './copied-publish.ts';
+import { parseFieldEvents } from './field-events.ts';
 import { decodeJsonBody } from './json-body.ts';
 import { isEnvelope, parseJsonPublish } from './json-envelope.ts';
 import { parseJsonEvent, parseJsonEvents } from './json-event.ts';
 import { parseMessageLines, parseNdjson } from './line-messages.ts';
 import { refuseMessageObject } from './plain-json.ts';
 import { PublishBuilder, type PublishContext } from './publish-builder.ts';
-import type { ParsedPublish } from './publish-options.ts';
+import { namesFields, type ParsedPublish } from './publish-options.ts';
 import { essence } from './read-body.ts';
 import { withTrace } from './trace-headers.ts';
 
@@ -38,6 +39,7 @@ export function parsePublish(body: Uint8Array, context: PublishContext): ParsedP
     type.startsWith(EVENT_TYPES),
     hasEventHeaders(context.headers),
   ];
+  if (namesFields(context.query)) checkFieldParameters(context, hasAttributes && !isStructured);
   const parsed =
     hasAttributes && !isStructured && !context.query.raw
       ? parseBinaryEvent(body, { ...context, contentType: declared })
@@ -53,6 +55,12 @@ function parseByType(
   { declared, type }: Record<'declared' | 'type', string>,
 ): ParsedPublish {
   const builder = new PublishBuilder(context);
+  if (!context.query.raw && hasFieldEvents(context, type)) {
+    return parseFieldEvents(decodeJsonBody(body, REQUEST_BYTES_MAX), builder, {
+      messagesField: context.query.messages_field,
+      hasLines: JSON_LINES_TYPE.test(type),
+    });
+  }
   if (!context.query.raw) {
     if (type === MESSAGES_TYPE) return parseBinaryBatch(body, builder);
     const parse = JSON_PARSERS.get(type) ?? (JSON_LINES_TYPE.test(type) ? parseNdjson : undefined);
@@ -63,6 +71,23 @@ function parseByType(
   builder.add({ body, contentType, isJson: false }, 'the message');
   if (!context.query.raw) checkUntypedBody(body, contentType);
   return { built: builder.finish(), options: {} };
+}
+
+/** `key_field` alone leaves the formats that say themselves what a message is. */
+function hasFieldEvents({ query }: PublishContext, type: string): boolean {
+  if (query.messages_field !== undefined) return true;
+  return namesFields(query) && !type.startsWith(MESSAGES_TYPE) && !type.startsWith(EVENT_TYPES);
+}
+
+function checkFieldParameters({ query }: PublishContext, isBinaryEvent: boolean): void {
+  if (query.key_field !== undefined && query.key !== undefined)
+    throw invalid('key_field', 'key_field and key are mutually exclusive; remove one of them');
+  if (query.messages_field === undefined || !(query.raw || isBinaryEvent)) return;
+  const cause = query.raw ? 'raw=true makes' : 'ce- headers make';
+  throw invalid(
+    'messages_field',
+    `messages_field splits the body, but ${cause} it one message; remove one or the other`,
+  );
 }
 
 /** Refuses an envelope or a message object that would be stored as one text message (SPEC IN4, IN24). */

@@ -18,6 +18,7 @@ import {
   RESERVED_HEADERS,
 } from '../../../core/log/header-warnings.ts';
 import { markedField, markedText } from '../../../core/log/http-headers.ts';
+import { FIELD_KEY_BYTES_MAX } from '../../../core/log/limits.ts';
 import { SHARED_VALUE_MESSAGES_MAX } from '../../../core/log/message-value.ts';
 import { parseDuration } from '../../../core/values/duration.ts';
 import type { Misreading } from '../../../core/warnings/warning.ts';
@@ -27,18 +28,25 @@ import {
   type MessageInput,
 } from '../../../services/publish/batch-builder.ts';
 import { invalid, LogError, refuse } from '../../../services/shared/log-error.ts';
+import { JsonPath } from '../../../wire/json-path.ts';
 import { compactJson } from '../../../wire/json-text.ts';
 import { REQUEST_BYTES_MAX } from '../../../wire/request-limits.ts';
+import { holdsJson } from '../shared/event-data.ts';
 import { Warnings } from '../shared/warnings.ts';
 import { copiedMessage } from './copied-publish.ts';
 import { bufferOf } from './json-body.ts';
-import type { PublishQuery } from './publish-options.ts';
+import { isForeign, type PublishQuery } from './publish-options.ts';
 import type { RequestHeaders } from './read-body.ts';
 
 const PREFIX = 'varve-header-';
 const PREFIXED_DELAY = PREFIX + DELAY_HEADER;
 
-const PARAMETERS = ['key', 'routing_key', 'delay', 'delay_ms', 'deliver_at'] as const;
+const PARAMETERS = ['key', 'key_field', 'routing_key', 'delay', 'delay_ms', 'deliver_at'] as const;
+/** What a message has in place of a parameter of another name. */
+const MESSAGE_FIELDS = new Map([
+  ['key_field', 'key'],
+  ['delay', 'delay_ms'],
+]);
 
 export interface PublishContext {
   readonly headers: RequestHeaders;
@@ -56,6 +64,8 @@ export class PublishBuilder extends BatchBuilder {
   /** The first message waits here until it is known whether it shares the HTTP headers with others. */
   #first: readonly [MessageInput, string] | undefined;
   #count = 0;
+  readonly #keyPath: JsonPath | undefined;
+  #unkeyed = 0;
   readonly #sentHeaders: SentHeaders[] = [];
 
   constructor({ headers, query = {}, warnings = new Warnings() }: Partial<PublishContext> = {}) {
@@ -68,6 +78,7 @@ export class PublishBuilder extends BatchBuilder {
       ...(query.routing_key !== undefined && { routingKey: query.routing_key }),
       ...requestDelay(query),
     };
+    this.#keyPath = query.key_field === undefined ? undefined : new JsonPath(query.key_field);
     this.hasDefaults = this.#headers.size > 0 || Object.keys(this.#defaults).length > 0;
   }
 
@@ -77,12 +88,13 @@ export class PublishBuilder extends BatchBuilder {
     if (field === undefined) return;
     throw invalid(
       field,
-      `parameter ${field} does not apply to this format; set ${field === 'delay' ? 'delay_ms' : 'it'} on each message`,
+      `parameter ${field} does not apply to this format; set ${MESSAGE_FIELDS.get(field) ?? 'it'} on each message`,
     );
   }
 
   override add(given: MessageInput, fieldPath: string): void {
-    const input = this.#query.copied ? copiedMessage(given) : given;
+    const own = this.#query.copied ? copiedMessage(given) : given;
+    const input = this.#keyPath ? this.#withKey(own, this.#keyPath) : own;
     if (++this.#count === 1 && this.#headers.size > 0) {
       this.#first = [input, fieldPath];
       return;
@@ -93,7 +105,7 @@ export class PublishBuilder extends BatchBuilder {
 
   override finish(): BuiltBatch {
     this.#flushFirst();
-    const built = { ...super.finish(), sentHeaders: this.#sentHeaders };
+    const built = { ...super.finish(), sentHeaders: this.#sentHeaders, unkeyed: this.#unkeyed };
     if (this.#headers.size === 0) return built;
     const isDelayed = built.delayed.length > 0 || this.#headers.has(DELAY_HEADER);
     if (
@@ -106,6 +118,16 @@ export class PublishBuilder extends BatchBuilder {
       );
     }
     return built;
+  }
+
+  /** An unusable field refuses nothing, because the producer would drop its whole batch (SPEC IN73). */
+  #withKey(input: MessageInput, path: JsonPath): MessageInput {
+    if (input.key !== undefined) return input;
+    const key = input.isJson || holdsJson(input.body) ? path.text(input.body) : undefined;
+    if (key?.isWellFormed() && key !== '' && Buffer.byteLength(key) <= FIELD_KEY_BYTES_MAX)
+      return { key, ...input };
+    this.#unkeyed++;
+    return input;
   }
 
   #flushFirst(): void {
@@ -125,7 +147,7 @@ export class PublishBuilder extends BatchBuilder {
       isUnchanged ? input : { ...this.#defaults, ...input, ...(headers && { headers }) },
       fieldPath,
     );
-    if (!this.hasDefaults || this.bytes <= REQUEST_BYTES_MAX) return;
+    if (!(this.hasDefaults || this.#keyPath) || this.bytes <= REQUEST_BYTES_MAX) return;
     throw new LogError(
       `with the request's headers and keys added to each, the messages exceed ${REQUEST_BYTES_MAX} bytes; split the request`,
       { code: 'request_too_large', details: { limit: REQUEST_BYTES_MAX, actual: this.bytes } },
@@ -157,9 +179,9 @@ export class PublishBuilder extends BatchBuilder {
   }
 }
 
-/** A copy's headers were accepted before, and a raw request's may be its sender's own, so neither is refused for them. */
-export function isVerbatim({ copied, raw }: PublishQuery): boolean {
-  return copied === true || raw === true;
+/** A copy's headers were accepted before, and a foreign request's may be its sender's own, so neither is refused for them. */
+export function isVerbatim(query: PublishQuery): boolean {
+  return query.copied === true || isForeign(query);
 }
 
 const NO_HEADERS: ReadonlyMap<string, string> = new Map();
@@ -184,9 +206,10 @@ export function sentText(value: string): string {
   return isUtf8(bytes) ? bytes.toString('utf8') : value;
 }
 
-/** The refusal for a publish that delays no message. Under `raw=true`, the unprefixed header may be the sender's own. */
+/** The refusal for a publish that delays no message. In a foreign request, the unprefixed header may be the sender's own. */
 export function unusedDelay({ headers, query }: PublishContext): Misreading | undefined {
-  const value = headers.get(PREFIXED_DELAY) ?? (query.raw ? null : headers.get(DELAY_HEADER));
+  const value =
+    headers.get(PREFIXED_DELAY) ?? (isForeign(query) ? null : headers.get(DELAY_HEADER));
   if (value === null || Number(value) <= 0) return undefined;
   return {
     field: DELAY_HEADER,

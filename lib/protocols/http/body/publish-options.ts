@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { IDEMPOTENCY_KEY_BYTES_MAX } from '../../../core/log/idempotency.ts';
 import { parsePublisherName } from '../../../core/log/ids.ts';
-import { FENCING_TOKEN_BYTES_MAX } from '../../../core/log/limits.ts';
+import { FENCING_TOKEN_BYTES_MAX, FIELD_KEY_BYTES_MAX } from '../../../core/log/limits.ts';
 import type { PublisherClaim } from '../../../core/log/publisher.ts';
 import { planPublishingIds } from '../../../core/log/publishing-ids.ts';
 import type { BuiltBatch } from '../../../services/publish/batch-builder.ts';
@@ -15,6 +15,7 @@ import { validate } from '../shared/query.ts';
 import type { CopyOptions } from './copied-publish.ts';
 
 const integer = z.int().min(0);
+const FIELD_PATH_CHARS_MAX = 255;
 
 export const PUBLISH_OPTIONS = {
   expected_offset: integer
@@ -60,6 +61,16 @@ export const publishQuerySchema = z.strictObject({
     default: false,
   }),
   key: z.string().optional().describe('The key of every message, in formats without a key field.'),
+  key_field: boundedText(FIELD_PATH_CHARS_MAX)
+    .optional()
+    .describe(
+      `The field of each JSON message that has its key, such as \`userId\` or \`context.user.id\`. A message gets no key unless the field is a string or number of 1 to ${FIELD_KEY_BYTES_MAX} bytes.`,
+    ),
+  messages_field: boundedText(FIELD_PATH_CHARS_MAX)
+    .optional()
+    .describe(
+      'The field of the JSON body that has an array of messages, such as `batch`, whatever the content type. A body without that array is one message.',
+    ),
   routing_key: z
     .string()
     .optional()
@@ -80,6 +91,16 @@ export const publishExchangeQuerySchema = publishQuerySchema.omit({
 
 export type PublishOptions = z.output<typeof optionsSchema> & CopyOptions;
 export type PublishQuery = z.output<typeof publishQuerySchema> & CopyOptions;
+
+/** Whether the URL says where the events or their keys are, as it does for a producer that drops a refused batch. */
+export function namesFields({ key_field: key, messages_field: messages }: PublishQuery): boolean {
+  return key !== undefined || messages !== undefined;
+}
+
+/** Whether the request is from a sender that does not know Varve, so that nothing in it is taken for a mistake (SPEC IN74). */
+export function isForeign(query: PublishQuery): boolean {
+  return query.raw === true || namesFields(query);
+}
 
 export function rejectStreamOptions(options: PublishOptions): void {
   const field = (['expected_offset', 'fencing_token'] as const).find(

@@ -28,6 +28,7 @@ import {
 import { readBody } from '../body/read-body.ts';
 import { keySources, requestIdempotency } from '../body/request-idempotency.ts';
 import { EXCHANGE_ERRORS } from '../openapi/operation.ts';
+import { reportMissingFields } from '../publish/missing-fields.ts';
 import { requireAllTaken, serializeFailure } from '../publish/partial-failure.ts';
 import {
   PUBLISH_BODY,
@@ -52,7 +53,7 @@ export const exchangePublishRoute = defineRoute({
   tag: 'Exchanges',
   summary: 'Publish to an exchange',
   description:
-    'Routes each message by its `routing_key` and its `CC` and `BCC` headers, once per destination. Readers do not see `BCC`. Each destination is a separate atomic publish. If one fails, so does the request, and the problem has each outcome in `destinations`. It is a 409 that is not retryable if a retry could store duplicates. A destination on which the caller has no scope is named `varve.hidden`. If a message reaches no stream or queue, also through an alternate exchange, the request gets 404 `no_route` and nothing is stored, unless it has `mandatory=false`. If a message has more than 500 destinations, the request gets 409 and nothing is stored.\n\nA `delayed` exchange holds messages with `delay_ms`, `deliver_at` or an `x-delay` header (ms), and routes them by the bindings that exist when they are due.',
+    'Routes each message by its `routing_key` and its `CC` and `BCC` headers, once per destination. Readers do not see `BCC`. Each destination is a separate atomic publish. If one fails, so does the request, and the problem has each outcome in `destinations`. It is a 409 that is not retryable if a retry could store duplicates, but a retryable 503 with `key_field` or `messages_field`. A destination on which the caller has no scope is named `varve.hidden`. If a message reaches no stream or queue, also through an alternate exchange, the request gets 404 `no_route` and nothing is stored, unless it has `mandatory=false`. If a message has more than 500 destinations, the request gets 409 and nothing is stored.\n\nA `delayed` exchange holds messages with `delay_ms`, `deliver_at` or an `x-delay` header (ms), and routes them by the bindings that exist when they are due.',
   query: () =>
     publishExchangeQuerySchema.extend({
       mandatory: z.boolean().optional().meta({
@@ -83,7 +84,7 @@ export const exchangePublishRoute = defineRoute({
   },
   async handle({ principal, request, params: { exchange }, query }) {
     refuse(unroutedCopies(request.raw.headers));
-    const result = await takeRoutedPublish(request, query, async (routed, built) => {
+    return await takeRoutedPublish(request, query, async (routed, built) => {
       const published = await publishToExchange(request.components, {
         exchange,
         principal,
@@ -104,29 +105,29 @@ export const exchangePublishRoute = defineRoute({
         outcomes,
         header: published.deduplicationHeader,
       });
-      return published;
+      // The problem does not have the store's own errors.
+      for (const error of failuresOf(published)) {
+        request.telemetry.error('destination_failed', { ...logFields(request), exchange, error });
+      }
+      warnSkipped(
+        request.warnings,
+        published.destinations.map(({ outcome }) => outcome),
+      );
+      return checkedResult(published, query);
     });
-    // The problem does not have the store's own errors.
-    for (const error of failuresOf(result)) {
-      request.telemetry.error('destination_failed', { ...logFields(request), exchange, error });
-    }
-    warnSkipped(
-      request.warnings,
-      result.destinations.map(({ outcome }) => outcome),
-    );
-    return checkedResult(result);
   },
 });
 
 export interface RoutedPublish extends Pick<BuiltBatch, 'batch' | 'delayed'> {
   readonly publisher?: PublisherClaim;
   readonly idempotency?: Idempotency;
+  readonly mayLackKeys: boolean;
   /** Applies unless a delayed exchange takes a message. */
   readonly unlessDelayed: Misreading | undefined;
 }
 
-/** Messages are views of the body, so its memory is held until `publish` finishes. */
-export async function takeRoutedPublish<Result>(
+/** Messages are views of the body, so its memory is held until `publish` returns the response. */
+export async function takeRoutedPublish<Result extends object>(
   request: RouteRequest,
   query: PublishQuery,
   publish: (routed: RoutedPublish, built: BuiltBatch) => Promise<Result>,
@@ -149,16 +150,17 @@ export async function takeRoutedPublish<Result>(
       delayed,
       ...(publisher && { publisher }),
       ...(idempotency && { idempotency }),
+      mayLackKeys: query.key_field !== undefined,
       unlessDelayed: delayed.length === 0 ? unusedDelay({ headers, query }) : undefined,
     };
-    return await publish(routed, built);
+    return { ...(await publish(routed, built)), ...reportMissingFields(request, query, built) };
   } finally {
     body.release();
   }
 }
 
 /** Throws unless every message that had to be stored is. */
-function checkedResult(result: ExchangeResult) {
+function checkedResult(result: ExchangeResult, query: PublishQuery) {
   const { routed, destinations, unrouted, deduplicated, repeatable, missing } = result;
   const listed = destinations.map(serializeOutcome);
   const outcomes = destinations.map(({ destination, outcome }) => ({
@@ -170,7 +172,7 @@ function checkedResult(result: ExchangeResult) {
       name: 'a destination was deleted',
       outcome: { kind: 'rejected', reason: missing },
     });
-  requireAllTaken({ outcomes, repeatable, details: { destinations: listed } });
+  requireAllTaken({ outcomes, repeatable, details: { destinations: listed } }, query);
   return {
     routed,
     destinations: listed,

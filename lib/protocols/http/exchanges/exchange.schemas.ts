@@ -5,6 +5,7 @@ import { ROUTING_KEY_BYTES_MAX, WEIGHT_MAX } from '../../../core/exchanges/bindi
 import { STANDARD_EXCHANGES } from '../../../core/exchanges/exchange.ts';
 import { ARGUMENT_FIELDS, EXCHANGE_FIELDS } from '../../../core/exchanges/parse-exchange.ts';
 import { alreadyHeldField, delayedReceipt } from '../delayed/delayed.schemas.ts';
+import { missingFieldCounts } from '../publish/missing-fields.ts';
 import { keptField } from '../queues/kept.ts';
 import { lazy, verbatim } from '../schemas/lazy.ts';
 import {
@@ -176,6 +177,7 @@ export const exchangeResult = lazy(() =>
         .array(z.int().min(0))
         .optional()
         .describe('Indexes of the messages that the exchange deduplicated by header value.'),
+      ...missingFieldCounts(),
       held: z.array(delayedReceipt()).describe('The delayed messages.'),
       already_held: alreadyHeldField(),
       warnings: warningList(),

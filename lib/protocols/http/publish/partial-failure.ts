@@ -13,7 +13,8 @@ import type {
 } from '../../../services/exchanges/publish-to-exchange.ts';
 import { keysReused } from '../../../services/publish/reused-keys.ts';
 import { type ErrorDetails, LogError } from '../../../services/shared/log-error.ts';
-import type { ErrorCode, SideEffects } from '../../../wire/error-codes.ts';
+import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../../wire/error-codes.ts';
+import { namesFields, type PublishQuery } from '../body/publish-options.ts';
 import { CODE_OF_STORE, storeDetail } from '../shared/problem.ts';
 
 type Outcome = RoutedOutcome['outcome'];
@@ -58,7 +59,10 @@ interface Published {
   readonly details: ErrorDetails;
 }
 
-export function requireAllTaken({ outcomes, repeatable, details }: Published): void {
+export function requireAllTaken(
+  { outcomes, repeatable, details }: Published,
+  query: PublishQuery,
+): void {
   const failures = outcomes.flatMap(({ name, outcome }) =>
     outcome.kind === 'failed' || outcome.kind === 'rejected'
       ? { name, ...serializeFailure(outcome) }
@@ -71,6 +75,14 @@ export function requireAllTaken({ outcomes, repeatable, details }: Published): v
   if (failure === undefined) return;
   const mayBeStored =
     failures.length < outcomes.length || failures.some((one) => one.side_effects === 'possible');
+  const transient = namesFields(query) && failures.find(isTransient);
+  // Such a producer retries only after a server error, and a duplicate is better than a loss (SPEC IN76).
+  if (transient && mayBeStored)
+    throw new LogError(`${transient.name}: ${transient.message}; ${retryAdvice(repeatable)}`, {
+      code: 'unavailable',
+      details,
+      sideEffects: 'possible',
+    });
   if (failure.code === REUSED)
     throw keysReused(reusedKeysOf(outcomes), {
       refuser: failure.name,
@@ -86,6 +98,11 @@ export function requireAllTaken({ outcomes, repeatable, details }: Published): v
   });
 }
 
+function isTransient({ code }: Failure): boolean {
+  const { retryable, status } = ERROR_CODES[code];
+  return retryable || status >= 500;
+}
+
 /** Each message once, although several destinations may refuse it. */
 function reusedKeysOf(outcomes: Published['outcomes']): readonly ReusedKey[] {
   const all = outcomes.flatMap(({ outcome }) =>
@@ -93,6 +110,12 @@ function reusedKeysOf(outcomes: Published['outcomes']): readonly ReusedKey[] {
   );
   const byIndex = new Map(all.map((one) => [one.index ?? 0, one]));
   return [...byIndex].sort(([one], [other]) => one - other).map(([, reused]) => reused);
+}
+
+function retryAdvice(repeatable: Published['repeatable']): string {
+  return repeatable === 'no'
+    ? 'send the request again, which stores some of its messages twice'
+    : repeatAdvice(repeatable);
 }
 
 function repeatAdvice(repeatable: Published['repeatable']): string {

@@ -21,6 +21,7 @@ import { lazy } from '../schemas/lazy.ts';
 import { listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json } from '../shared/route.ts';
+import { reportMissingFields } from './missing-fields.ts';
 import {
   PUBLISH_BODY,
   PUBLISH_HEADERS,
@@ -84,7 +85,7 @@ export const publishRoute = defineRoute({
       const outcomes = [{ published: result }];
       warnSkipped(request.warnings, outcomes);
       warnOfDeduplication(request.warnings, built, { outcomes });
-      return serializePublish(result);
+      return { ...serializePublish(result), ...reportMissingFields(request, query, built) };
     } finally {
       body.release();
     }

@@ -23,6 +23,7 @@ import { offsetValue, streamIdValue, timeValue } from '../schemas/log-values.ts'
 import { publishMessage } from '../schemas/message.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import { type Warnings, warningList } from '../shared/warnings.ts';
+import { missingFieldCounts } from './missing-fields.ts';
 
 const envelope = lazy(() =>
   z
@@ -81,6 +82,7 @@ export const publishResult = lazy(() =>
         .describe(
           'Indexes of the messages deduplicated by idempotency key or header value. Omitted if there are none.',
         ),
+      ...missingFieldCounts(),
       timestamp: timeValue('Timestamp of the messages').nullable(),
       held: z.array(delayedReceipt()).describe('The delayed messages.'),
       already_held: alreadyHeldField(),
@@ -107,7 +109,7 @@ export const PUBLISH_BODY: BodyDefinition<void> = {
   described: {
     required: false,
     description:
-      'The content type selects the format. With `application/json`, a body without `messages` is plain JSON: an object is one message, and an array or a sequence of objects is one message per item. Any unlisted type, or `?raw=true`, stores the body as one message. `varve-header-<name>` headers are added to every message, and `ce-<name>` headers make the body a CloudEvent.',
+      'The content type selects the format. With `application/json`, a body without `messages` is plain JSON: an object is one message, and an array or a sequence of objects is one message per item. Any unlisted type, or `?raw=true`, stores the body as one message. With `key_field` or `messages_field`, the body is plain JSON even if it has `messages` or an unlisted type. `varve-header-<name>` headers are added to every message, and `ce-<name>` headers make the body a CloudEvent.',
     content: {
       'application/json': {
         schema: envelope,

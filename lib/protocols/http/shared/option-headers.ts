@@ -1,6 +1,7 @@
 /** Refuses an option that was sent as an HTTP header, where it would have no effect (SPEC IN23). */
 import { similar } from '../../../core/similar-names.ts';
 import { invalid } from '../../../services/shared/log-error.ts';
+import { isForeign } from '../body/publish-options.ts';
 import { EXPOSED_HEADERS } from './cross-origin.ts';
 import { SYNONYMS } from './query.ts';
 import type { RouteRequest } from './request.ts';
@@ -52,6 +53,7 @@ export function refuseOptionHeaders(
   { raw }: RouteRequest,
   { isPublish, parameters, query }: RouteOptions,
 ): void {
+  if (isPublish && isForeign(query)) return;
   for (const name of raw.headers.keys()) {
     const match = OPTION_HEADER.exec(name);
     if (match === null || REQUEST_HEADER.test(name)) continue;

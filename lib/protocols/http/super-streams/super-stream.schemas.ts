@@ -5,6 +5,7 @@ import { isRetentionSetting } from '../../../core/super-streams/retention-change
 import { PARTITIONS_MAX } from '../../../core/super-streams/super-stream.ts';
 import { alreadyHeldField, delayedReceipt } from '../delayed/delayed.schemas.ts';
 import { outcomeFields } from '../exchanges/exchange.schemas.ts';
+import { missingFieldCounts } from '../publish/missing-fields.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { offsetValue, streamIdValue, timeValue } from '../schemas/log-values.ts';
 import { listOf } from '../shared/lists.ts';
@@ -135,6 +136,7 @@ export const superStreamResult = lazy(() =>
       stored: z.int().min(0).describe('Number of messages stored.'),
       duplicates: z.int().min(0).describe('Number of messages skipped as duplicates.'),
       partitions: z.array(partitionOutcome()).describe('The addressed partitions, in order.'),
+      ...missingFieldCounts(),
       held: z.array(delayedReceipt()).describe('The delayed messages.'),
       already_held: alreadyHeldField(),
       warnings: warningList(),

@@ -32,7 +32,7 @@ import {
   listSuperStreams,
 } from '../../../services/super-streams/super-streams.ts';
 import { COPY_OPTIONS } from '../body/copied-publish.ts';
-import { publishExchangeQuerySchema } from '../body/publish-options.ts';
+import { type PublishQuery, publishExchangeQuerySchema } from '../body/publish-options.ts';
 import { takeRoutedPublish } from '../exchanges/exchange-publish.routes.ts';
 import { SETTING_ERRORS, STORE_ERRORS, SUPER_STREAM_ERRORS } from '../openapi/operation.ts';
 import { requireAllTaken, serializeFailure } from '../publish/partial-failure.ts';
@@ -236,7 +236,7 @@ export const superStreamPublishRoute = defineRoute({
   tag: 'Super streams',
   summary: 'Publish to a super stream',
   description:
-    'Sends each message to the partition of its `key`, or of its `routing_key` if the super stream has binding keys. If any message has no partition, the request gets 400 `key_required` or 404 `no_route` and nothing is stored.\n\nThe publish is atomic and ordered within each partition, but not across partitions. If one fails, so does the request, and the problem has each outcome in `partitions`. It is a 409 that is not retryable if a retry could store duplicates. With `publisher` or idempotency keys, a retry stores only the missing messages. Each partition remembers its own idempotency keys. If every partition fails, one of their errors is returned.',
+    'Sends each message to the partition of its `key`, or of its `routing_key` if the super stream has binding keys. If any message has no partition, the request gets 400 `key_required` or 404 `no_route` and nothing is stored. A message in which `key_field` finds no key goes to any one partition.\n\nThe publish is atomic and ordered within each partition, but not across partitions. If one fails, so does the request, and the problem has each outcome in `partitions`. It is a 409 that is not retryable if a retry could store duplicates, but a retryable 503 with `key_field` or `messages_field`. With `publisher` or idempotency keys, a retry stores only the missing messages. Each partition remembers its own idempotency keys. If every partition fails, one of their errors is returned.',
   query: () => publishExchangeQuerySchema.extend(COPY_OPTIONS),
   headers: PUBLISH_HEADERS,
   body: PUBLISH_BODY,
@@ -258,20 +258,19 @@ export const superStreamPublishRoute = defineRoute({
     body: '{"messages":[{"json":{"page":"/"},"key":"visitor-7"}]}',
   },
   async handle({ request, params: { super_stream: superStream }, query }) {
-    const result = await takeRoutedPublish(request, query, async (routed, built) => {
+    return await takeRoutedPublish(request, query, async (routed, built) => {
       refuse(routed.unlessDelayed);
       const published = await publishToSuperStream(request.components, { superStream, ...routed });
       const outcomes = published.partitions.map(({ outcome }) => outcome);
       warnSkipped(request.warnings, outcomes);
       warnOfDeduplication(request.warnings, built, { outcomes });
-      return published;
+      // The problem does not have the store's own errors.
+      for (const error of partitionFailures(published)) {
+        const fields = { ...logFields(request), super_stream: superStream, error };
+        request.telemetry.error('partition_failed', fields);
+      }
+      return checkedResult(published, query);
     });
-    // The problem does not have the store's own errors.
-    for (const error of partitionFailures(result)) {
-      const fields = { ...logFields(request), super_stream: superStream, error };
-      request.telemetry.error('partition_failed', fields);
-    }
-    return checkedResult(result);
   },
 });
 
@@ -308,13 +307,13 @@ function serializeDescription({
 }
 
 /** Throws unless every partition has taken its messages. */
-function checkedResult({ partitions, repeatable }: SuperStreamResult) {
+function checkedResult({ partitions, repeatable }: SuperStreamResult, query: PublishQuery) {
   const reported = partitions.map(serializeOutcome);
   const outcomes = partitions.map(({ number, outcome }) => ({
     name: `partition ${number}`,
     outcome,
   }));
-  requireAllTaken({ outcomes, repeatable, details: { partitions: reported } });
+  requireAllTaken({ outcomes, repeatable, details: { partitions: reported } }, query);
   const sum = (field: 'stored' | 'duplicates') =>
     reported.reduce((all, { [field]: count }) => all + count, 0);
   return {
