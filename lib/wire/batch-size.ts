@@ -6,6 +6,9 @@
 /** Keeps one fast message from causing a full batch of slow ones. */
 const GROWTH_FACTOR = 4;
 
+/** Messages that share a crash too often are then delivered singly, so only this many may come near that (SPEC S45). */
+export const SHARED_CRASH_MESSAGES_MAX = 250;
+
 /** What a consumer has done of one batch. */
 export interface Pace {
   readonly finished: number;

@@ -151,7 +151,7 @@ test.for([
 test('claims grow while the handler is fast and shrink when it slows down', async ({ api }) => {
   let now = 0;
   const sizes = [];
-  const { group, stop } = await setUp(api, 587, {
+  const { group, stop } = await setUp(api, 344, {
     timer: { ...systemTimer, now: () => now },
     fetch: (url, init) => {
       if (url.includes('/receive')) sizes.push(JSON.parse(Buffer.from(init.body)).max);
@@ -161,40 +161,36 @@ test('claims grow while the handler is fast and shrink when it slows down', asyn
 
   await group.work(
     ({ offset }) => {
-      if (offset >= 335) now += 1_000;
-      if (offset === 586) stop.abort();
+      if (offset >= 341) now += 1_000;
+      if (offset === 343) stop.abort();
     },
     { signal: stop.signal },
   );
 
-  expect(sizes).toEqual([1, 4, 16, 64, 250, 250, 1, 1]);
+  expect(sizes).toEqual([1, 4, 16, 64, 256, 1_024, 1, 1]);
 });
 
 test.for([
-  { ms: 10, partitions: 1, size: 250 },
-  { ms: 10, partitions: 8, size: 500 },
-  { ms: 100, partitions: 8, size: 100 },
-])(
-  'after 400 concurrent handlers of $ms ms on $partitions partitions, a claim has $size',
-  ({ ms, partitions, size }) => {
-    let now = 0;
-    const claimSize = new ClaimSize({ now: () => now });
-    const onFinished = claimSize.measure(partitions);
-    now += ms;
-    for (let count = 0; count < 400; count++) onFinished();
+  { ms: 10, size: 1_600 },
+  { ms: 200, size: 200 },
+])('LR45: after 400 concurrent handlers of $ms ms, a claim has $size', ({ ms, size }) => {
+  let now = 0;
+  const claimSize = new ClaimSize({ now: () => now });
+  const onFinished = claimSize.measure();
+  now += ms;
+  for (let count = 0; count < 400; count++) onFinished();
 
-    expect(claimSize.next(1)).toBe(size);
-  },
-);
+  expect(claimSize.next(1)).toBe(size);
+});
 
 test.for([
   { memoryMb: 128, size: 100 },
-  { memoryMb: 256, size: 500 },
+  { memoryMb: 256, size: 1_600 },
 ])('a fast worker in a function of $memoryMb MB claims $size', ({ memoryMb, size }) => {
   vi.stubEnv('AWS_LAMBDA_FUNCTION_MEMORY_SIZE', String(memoryMb));
   onTestFinished(() => vi.unstubAllEnvs());
   const claimSize = new ClaimSize({ now: () => 0 });
-  const onFinished = claimSize.measure(8);
+  const onFinished = claimSize.measure();
   for (let count = 0; count < 400; count++) onFinished();
 
   expect(claimSize.next(1)).toBe(size);
@@ -220,20 +216,12 @@ test('a follower that polls takes as many messages a page as when it catches up'
   expect(limits).toEqual(['10000', '10000']);
 });
 
-test('a fast worker on a super stream claims more than on a stream', async ({ api }) => {
-  const sizes = [];
-  const { varve } = await setUp(api, 1, {
-    timer: { ...systemTimer, now: () => 0 },
-    fetch: (url, init) => {
-      if (url.includes('/receive')) sizes.push(JSON.parse(Buffer.from(init.body)).max);
-      return fetchOf(api)(url, init);
-    },
-  });
-  const orders = varve.superStream('orders');
-  await orders.declare({ partitions: 2 });
-  await orders.publish(Array(400).fill({ key: 'a', text: 'm' }));
-  await orders.group('g').declare({ start: 'first' });
-  await orders.group('g').work(() => {}, { stopWhenIdle: true });
+test('LR45: a short claim does not lower the size of the next', () => {
+  const claimSize = new ClaimSize({ now: () => 0 });
+  const onFinished = claimSize.measure();
+  for (let count = 0; count < 400; count++) onFinished();
 
-  expect(Math.max(...sizes)).toBe(500);
+  claimSize.measure()();
+
+  expect(claimSize.next(1)).toBe(1_600);
 });

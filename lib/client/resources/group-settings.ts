@@ -169,6 +169,8 @@ export interface Terms extends Order {
   readonly partitions?: number;
   /** Set for a queue whose backoff is unset or 0. */
   readonly requeuesInPlace?: boolean;
+  /** Set for a queue in which one crash leaves a message at most one attempt. */
+  readonly hasFewAttempts?: boolean;
 }
 
 /** The terms with a member's own lease. The server checks its range. */
@@ -183,15 +185,22 @@ interface Effective {
   readonly lease?: { readonly value: Duration | null };
   readonly backoff?: { readonly value: { readonly base: Duration } | null };
   readonly max_in_flight_per_key?: { readonly value: number | null };
+  readonly delivery_limit?: { readonly value: number | null };
 }
 
-function queueTerms({ lease, backoff, max_in_flight_per_key: limit }: Effective = {}): Terms {
+function queueTerms({
+  lease,
+  backoff,
+  max_in_flight_per_key: limit,
+  delivery_limit,
+}: Effective = {}): Terms {
   const leaseMs = millisecondsOf(lease?.value ?? 30_000);
   return {
     leaseMs,
     isOrdered: false,
     requeuesInPlace: millisecondsOf(backoff?.value?.base ?? 0) === 0,
     limitsKeys: Boolean(limit?.value),
+    hasFewAttempts: (delivery_limit?.value ?? Number.POSITIVE_INFINITY) <= 1,
   };
 }
 

@@ -24,6 +24,7 @@ import { drawName, type ReceiveRequest, receive, warnOfGap } from './receive.ts'
 import type { DeliveredMessage, Received } from './received.ts';
 import { Slots } from './slots.ts';
 import { SlowHandlers } from './slow-handlers.ts';
+import { Surplus } from './surplus.ts';
 import { waitForHandlers } from './wait-for-handlers.ts';
 import { warnOfNextTurn, warnOfWaitingKeys } from './waiting-turns.ts';
 import {
@@ -200,7 +201,9 @@ export class Member {
       while (!signal.aborted) {
         isReceiving = true;
         if (this.#timeouts?.abandoned) await this.#standAside(this.#timeouts);
-        const claim = await this.#next(max ?? this.#claimSize.next(slots.free));
+        const claim = await this.#next(
+          max ?? this.#claimSize.next(slots.free, this.#terms.current),
+        );
         isReceiving = false;
         if (claim === undefined) continue;
         const task = run(claim).finally(() => running.delete(task));
@@ -252,6 +255,8 @@ export class Member {
     const hasOrder = claim.isOrdered || isSequential(claim, options.concurrency);
     const isBatch =
       max !== undefined || claim.isStreamOrdered || claim.messages.length > options.slots.free;
+    const isGrown = max === undefined && claim.messages.length > options.slots.free;
+    const surplus = isGrown ? new Surplus(claim, retrying.timer) : undefined;
     const delayMs = isBatch ? BATCH_ACK_DELAY_MS : 0;
     const acks = new AckBatcher(claim, (flush) => retrying.timer.after(delayMs, flush));
     const watched =
@@ -271,12 +276,15 @@ export class Member {
           (options.onFailure ?? failureWarner(this.#context))(error, message);
         },
         onSuccess: (message) => acks.add(message),
-        onFinished: this.#claimSize.measure(this.#terms.current.partitions),
+        onFinished: this.#claimSize.measure(),
+        onStart: (message) => surplus?.started(message),
         // Another member may already be past these messages, or a predecessor may still run.
-        mayStart: () => !(hasOrder && (claim.isOverdue || this.#timeouts?.abandoned)),
+        mayStart: () =>
+          !surplus?.isDue() && !(hasOrder && (claim.isOverdue || this.#timeouts?.abandoned)),
       });
     } finally {
       acks.stop();
+      await surplus?.end();
     }
     if (hasOrder && !signal.aborted && !claim.signal.aborted) await this.#returnUnstarted(claim);
   }

@@ -46,6 +46,8 @@ interface WorkOptions extends HandlerOptions {
   readonly onFinished?: () => void;
   /** Asked before each message, until it returns false. */
   readonly mayStart?: () => boolean;
+  /** Called with each message just before its handler. */
+  readonly onStart?: (message: DeliveredMessage) => void;
   /** Sequential messages wait for this. */
   readonly after?: Promise<void> | undefined;
 }
@@ -166,6 +168,7 @@ class ClaimWork {
       this.#unstarted.push(message);
       return;
     }
+    this.#options.onStart?.(message);
     try {
       await this.#handler(message, handlerContext(signal, this.#options.group));
       this.#options.onSuccess?.(message);

@@ -74,19 +74,21 @@ function receive(instance: Instance, member: string, max: number) {
   return receiveClaim(instance, { ...REFERENCE, ...request, takeTurn: async () => {} }, signal);
 }
 
-/** Handles a claim up to a random message, which fails or is left to expire. */
-async function work(stage: HoldStage): Promise<void> {
-  const { chance } = stage;
-  const member = `m${chance.below(3)}`;
-  const max = 1 + chance.below(4);
+/** Returns the offsets of a new claim, and the function that settles some of them. */
+async function claimSome(stage: HoldStage, member: string, max: number) {
   const heard = await stage.call((instance) => receive(instance, member, max));
-  if (heard.kind !== 'answer' || heard.result.delivered === undefined) return;
+  if (heard.kind !== 'answer' || heard.result.delivered === undefined) return undefined;
   const { claim, token } = heard.result.delivered;
-  const offsets = stage.checkOrder(claim);
   const settle = (some: number[], rejection?: object) => {
     const request = { claim: token, selection: { kind: 'offsets', offsets: some }, rejection };
     return stage.call((instance) => settleClaim(instance, REFERENCE, request));
   };
+  return { offsets: stage.checkOrder(claim), settle };
+}
+
+/** Handles a claim up to a random message, which fails or is left to expire. */
+async function handle(stage: HoldStage, { offsets, settle }): Promise<void> {
+  const { chance } = stage;
   const handled = offsets.splice(0, chance.below(offsets.length + 1));
   if (offsets.length > 0 && chance.percent(75)) {
     stage.lastRejected = offsets[0];
@@ -94,6 +96,23 @@ async function work(stage: HoldStage): Promise<void> {
   }
   for (const offset of handled) stage.finished.add(offset);
   if (handled.length > 0) await settle(handled);
+}
+
+async function work(stage: HoldStage): Promise<void> {
+  const { chance } = stage;
+  const claim = await claimSome(stage, `m${chance.below(3)}`, 1 + chance.below(4));
+  if (claim) await handle(stage, claim);
+}
+
+/** Takes a large claim, turns slow, and releases the surplus while its first messages still run (SPEC LR46). */
+async function workGrown(stage: HoldStage): Promise<void> {
+  const { chance } = stage;
+  const claim = await claimSome(stage, `m${chance.below(3)}`, MESSAGES);
+  if (claim === undefined) return;
+  const surplus = claim.offsets.splice(1 + chance.below(4));
+  if (surplus.length > 0) await claim.settle(surplus, RELEASE);
+  await stage.pause(chance.below(LEASE_MS / 2));
+  await handle(stage, claim);
 }
 
 async function repair(stage: HoldStage): Promise<void> {
@@ -116,7 +135,7 @@ async function drain(stage: HoldStage, instance: Instance): Promise<void> {
   demand(stage.finished.size === MESSAGES, 'STILL_HELD', () => `finished ${[...stage.finished]}`);
 }
 
-function holdScenario(name: string, ordering: string): Scenario<HoldStage> {
+function holdScenario(name: string, ordering: string, worker = work): Scenario<HoldStage> {
   return {
     name,
     waitsForResponses: true,
@@ -127,14 +146,14 @@ function holdScenario(name: string, ordering: string): Scenario<HoldStage> {
       const { chance } = stage;
       stage.stride = ordering === 'key' ? KEYS : 1;
       // An interrupted call has an instance of its own, so the other seeds test the caches.
-      if (chance.percent(50)) stage.interruptions = [repair, work];
+      if (chance.percent(50)) stage.interruptions = [repair, worker];
       const settings = { ordering, max_attempts: 1 + chance.below(2) };
       await stage.calmly((instance) => declare(instance, settings));
       return stage;
     },
     finish: (stage) => stage.calmly((instance) => drain(stage, instance)),
     cast: [
-      { work, clients: 3, rounds: 16 },
+      { work: worker, clients: 3, rounds: 16 },
       { work: repair, clients: 1, rounds: 12 },
       { work: (stage) => retainStream(stage, REFERENCE.stream), clients: 1, rounds: 12 },
     ],
@@ -144,4 +163,6 @@ function holdScenario(name: string, ordering: string): Scenario<HoldStage> {
 export const HOLD_SCENARIOS = [
   holdScenario('held-keys', 'key'),
   holdScenario('held-stream', 'stream'),
+  holdScenario('grown-keys', 'key', workGrown),
+  holdScenario('grown-stream', 'stream', workGrown),
 ];

@@ -5,6 +5,32 @@ const RECEIVE = 'lib/core/groups/plan-receive.ts';
 
 export const ORDER_MUTATIONS: readonly Mutation[] = [
   {
+    name: 'surplus-beside-its-key',
+    what: 'delivers a released message while an earlier one of its key is still in flight',
+    scenario: 'grown-keys',
+    seedsMax: 50,
+    patches: [
+      {
+        file: 'lib/core/groups/key-order.ts',
+        find: 'const busy = keysOf(out, keyOf);',
+        replace: 'const busy = new Set<string>();',
+      },
+    ],
+  },
+  {
+    name: 'surplus-settled',
+    what: 'takes the release of a surplus for its acknowledgement',
+    scenario: 'grown-stream',
+    seedsMax: 50,
+    patches: [
+      {
+        file: 'lib/core/groups/plan-settlement.ts',
+        find: '    ...(rejection\n',
+        replace: "    ...(rejection && rejection.kind !== 'released'\n",
+      },
+    ],
+  },
+  {
     name: 'claim-despite-nack',
     what: 'claims for a single active member without checking the rows version',
     scenario: 'single-queue',
