@@ -6,7 +6,8 @@ import {
   culprit,
   encodeBatch,
   outcomes,
-  parsePublishAnswer,
+  parsePublishResponse,
+  publishAnswerOf,
 } from '../../lib/client/publish/publish-batch.ts';
 import { ClientError } from '../../lib/client/shared/client-error.ts';
 import { decodeFrames } from '../../lib/wire/frame.ts';
@@ -111,7 +112,9 @@ describe('a publish response maps to per-message outcomes', () => {
     ['a wrong count', '{"start":0,"end":2,"stored":2,"duplicates":0}'],
     ['a non-numeric offset', '{"start":"0","end":3,"stored":3,"duplicates":0}'],
   ])('unless it is invalid: %s', (_what, text) => {
-    expect(() => parsePublishAnswer(new TextEncoder().encode(text), 3)).toThrow(ClientError);
+    expect(() => publishAnswerOf(parsePublishResponse(new TextEncoder().encode(text)), 3)).toThrow(
+      ClientError,
+    );
   });
 });
 

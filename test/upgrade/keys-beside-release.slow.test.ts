@@ -7,6 +7,7 @@ import { createMemoryObjects } from '../simulation/memory-objects.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
 import { createApi } from '../support/api.ts';
 import { fileInProcess } from '../support/api-test.ts';
+import { clientOf } from '../support/client/client-api.ts';
 import { isUnavailable, LAST_RELEASE, unpackRelease } from './released-build.ts';
 
 const PUBLISH = 'POST /v1/streams/s/messages?create=true';
@@ -42,6 +43,27 @@ describe.skipIf(isUnavailable(LAST_RELEASE))('beside the last release', () => {
     });
     return { older, newer };
   }
+
+  test('LR62: a publisher of a super stream works against the last release', async () => {
+    const { older } = start();
+    await older.call('PUT /v1/super-streams/o', { body: { partitions: 3 } });
+    const client = clientOf(older);
+    const [first, second] = [1, 2].map(() => client.publisher({ superStream: 'o', name: 'p' }));
+    const send = (publisher, extra = {}) =>
+      Promise.all(
+        ['hello1', 'hello2'].map((key) =>
+          publisher.publish({ text: key, key, ...extra }).catch(({ code }) => ({ code })),
+        ),
+      );
+    const both = (result) => [result, result];
+
+    expect(await send(first)).toMatchObject(both({ outcome: 'stored', offset: undefined }));
+    await send(second, { idempotencyKey: 'k' });
+    expect(await send(second, { idempotencyKey: 'k' })).toMatchObject(
+      both({ outcome: 'duplicate' }),
+    );
+    expect(await send(first)).toEqual(both({ code: 'name_in_use' }));
+  });
 
   /** Its requests go to the services in turn. */
   function streamOn(connectTo, ...apis) {

@@ -3,7 +3,7 @@
 import { encodeFrame, MESSAGES_TYPE } from '../../wire/frame.ts';
 import { KEYS_PER_REQUEST_MAX, REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { encodeLines, type LineEntry, lineCount } from '../read/message-lines.ts';
-import { badAnswer, ClientError } from '../shared/client-error.ts';
+import { badAnswer, ClientError, type ErrorMembers } from '../shared/client-error.ts';
 import { type Warn, warningsOf, warnOnce } from '../shared/options.ts';
 import { isKeyed } from './idempotency.ts';
 
@@ -28,6 +28,8 @@ export interface Published {
   /** Set for named publishers. */
   readonly publishingId: number | undefined;
   readonly streamId: string;
+  /** For a super stream: the partition that `offset` and `streamId` belong to. */
+  readonly partition?: number;
 }
 
 export interface PublishAnswer {
@@ -40,6 +42,7 @@ export interface PublishAnswer {
   /** Delayed messages by index. */
   readonly held: ReadonlyMap<number, Held>;
   readonly alreadyHeld?: ReadonlyMap<number, Held>;
+  readonly partition?: number;
   readonly streamId: string;
 }
 
@@ -114,6 +117,7 @@ export function outcomes(entries: readonly BatchEntry[], response: PublishAnswer
     offset: next !== undefined && isPlaced(index) ? next++ : undefined,
     publishingId: id,
     streamId: response.streamId,
+    ...(response.partition !== undefined && { partition: response.partition }),
   }));
 }
 
@@ -155,9 +159,14 @@ export function reportPublishWarnings(response: unknown, warn: Warn | undefined)
   }
 }
 
-export function parsePublishAnswer(bytes: Uint8Array, count: number, warn?: Warn): PublishAnswer {
+export function parsePublishResponse(bytes: Uint8Array, warn?: Warn): ErrorMembers {
   const response = parseObject(new TextDecoder().decode(bytes));
   reportPublishWarnings(response, warn);
+  return response;
+}
+
+/** Takes the response of a stream, or the outcome of a partition. */
+export function publishAnswerOf(response: ErrorMembers, count: number): PublishAnswer {
   const [stored, duplicates] = [response['stored'], response['duplicates']];
   const [start, end] = [response['start'], response['end']];
   const held = delayedByIndex(response['held']);
@@ -171,7 +180,9 @@ export function parsePublishAnswer(bytes: Uint8Array, count: number, warn?: Warn
     const deduplicated = indexes(response['deduplicated']);
     const streamId = String(response['stream_id']);
     const alreadyHeld = delayedByIndex(response['already_held']);
-    return { start, end, stored, duplicates, deduplicated, held, alreadyHeld, streamId };
+    const { partition } = response;
+    const answer = { start, end, stored, duplicates, deduplicated, held, alreadyHeld, streamId };
+    return isNumber(partition) ? { ...answer, partition } : answer;
   }
   throw badAnswer(`the publish result does not account for all ${count} messages`);
 }

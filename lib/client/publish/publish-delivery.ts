@@ -7,16 +7,17 @@ import type { RunningReaders } from '../read/running-readers.ts';
 import { ClientError } from '../shared/client-error.ts';
 import type { Warn } from '../shared/options.ts';
 import { pauseBeforeRetry, type Retrying } from '../transport/retry.ts';
-import { streamPath, type Transport } from '../transport/transport.ts';
+import { streamPath, superStreamPath, type Transport } from '../transport/transport.ts';
 import type { PublishCombiner } from './combine-publishes.ts';
 import { isKeyed } from './idempotency.ts';
 import { keepingFirst } from './keep-first.ts';
+import { type PartialFailure, partialFailureOf, type Share, sharesOf } from './partition-shares.ts';
 import {
   type BatchEntry,
   type EncodedBatch,
   encodeBatch,
-  type PublishAnswer,
-  parsePublishAnswer,
+  parsePublishResponse,
+  publishAnswerOf,
 } from './publish-batch.ts';
 
 export interface DeliveryTarget {
@@ -28,9 +29,27 @@ export interface DeliveryTarget {
   readonly keepFirst?: boolean | undefined;
 }
 
+/** With `isSuperStream`, `stream` is the name of a super stream. */
+export interface Destination extends DeliveryTarget {
+  readonly isSuperStream?: boolean;
+}
+
+export function destinationPath(
+  { stream, isSuperStream }: Destination,
+  ...rest: readonly string[]
+): string {
+  return (isSuperStream ? superStreamPath : streamPath)(stream, ...rest);
+}
+
 export type Delivery =
   /** `isRepeat`: an earlier attempt may have succeeded, so duplicates are expected. */
-  | { readonly kind: 'answered'; readonly answer: PublishAnswer; readonly isRepeat: boolean }
+  | { readonly kind: 'answered'; readonly shares: readonly Share[]; readonly isRepeat: boolean }
+  /** Some partitions took their messages. */
+  | ({
+      readonly kind: 'partial';
+      readonly error: ClientError;
+      readonly isRepeat: boolean;
+    } & PartialFailure)
   /** Nothing was stored. */
   | { readonly kind: 'refused'; readonly error: ClientError }
   | { readonly kind: 'unknown'; readonly error: ClientError };
@@ -46,17 +65,19 @@ export interface DeliveryTools {
 
 export async function deliverBatch(
   tools: DeliveryTools,
-  target: DeliveryTarget & { readonly isRepeat?: boolean },
+  target: Destination & { readonly isRepeat?: boolean },
   entries: readonly BatchEntry[],
 ): Promise<Delivery> {
   const batch = encodeBatch(entries);
   let { isRepeat = false } = target;
   for (let failures = 1; ; failures++) {
     try {
-      const response = await sendBatch(tools, target, { ...batch, count: entries.length });
-      return { kind: 'answered', answer: response, isRepeat };
+      const shares = await sendBatch(tools, target, { ...batch, count: entries.length });
+      return { kind: 'answered', shares, isRepeat };
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
+      const partial = partialFailureOf(error);
+      if (partial) return { kind: 'partial', error, isRepeat, ...partial };
       // A later rejection does not prove that an earlier attempt stored nothing.
       isRepeat ||= error.sideEffects === 'possible';
       const isSafe = target.name !== undefined || !isRepeat || entries.every(isKeyed);
@@ -64,19 +85,23 @@ export async function deliverBatch(
         await pauseBeforeRetry(tools.retrying, { error, failures }, tools.signal);
         continue;
       }
-      return isRepeat
-        ? { kind: 'unknown', error: unknown(error, entries) }
-        : { kind: 'refused', error };
+      return failure(error, entries, isRepeat);
     }
   }
 }
 
+function failure(error: ClientError, entries: readonly BatchEntry[], isRepeat: boolean): Delivery {
+  return isRepeat
+    ? { kind: 'unknown', error: unknownOutcome(error, entries) }
+    : { kind: 'refused', error };
+}
+
 async function sendBatch(
   { transport, signal, warn }: DeliveryTools,
-  target: DeliveryTarget,
+  target: Destination,
   { body, contentType, count }: EncodedBatch & { readonly count: number },
-): Promise<PublishAnswer> {
-  const { stream, name, epoch, fencingToken, create } = target;
+): Promise<readonly Share[]> {
+  const { name, epoch, fencingToken, create, keepFirst, isSuperStream } = target;
   const query = {
     publisher: name,
     epoch,
@@ -87,16 +112,19 @@ async function sendBatch(
     (kept) =>
       transport.exchange({
         method: 'POST',
-        path: `${streamPath(stream)}/messages`,
+        path: `${destinationPath(target)}/messages`,
         query: { ...query, ...kept },
         headers: { 'content-type': contentType },
         body,
         signal,
       }),
-    target,
+    { keepFirst, isRouted: isSuperStream },
   );
   try {
-    return parsePublishAnswer(bytes, count, warn);
+    const response = parsePublishResponse(bytes, warn);
+    return isSuperStream
+      ? sharesOf(response, count)
+      : [{ answer: publishAnswerOf(response, count) }];
   } catch (cause) {
     // The status was 2xx, so the messages may have been stored.
     throw withPossibleEffects(cause);
@@ -109,7 +137,7 @@ function withPossibleEffects(cause: unknown): unknown {
   return new ClientError(message, { code, retryable, sideEffects: 'possible', cause });
 }
 
-function unknown(error: ClientError, entries: readonly BatchEntry[]): ClientError {
+export function unknownOutcome(error: ClientError, entries: readonly BatchEntry[]): ClientError {
   const { code, status, retryable, details } = error;
   const first = entries[0]?.id;
   const ids =

@@ -10,13 +10,16 @@ import { pauseBeforeRetry } from '../transport/retry.ts';
 import { CallOrder } from './call-order.ts';
 import { isKeyed, KEY_REUSED, reuseErrors } from './idempotency.ts';
 import { type OutgoingMessage, prepareMessage } from './outgoing-message.ts';
+import { type Share, unroutable } from './partition-shares.ts';
 import { type BatchEntry, culprit, knownByIds, outcomes, type Published } from './publish-batch.ts';
 import { PublishBuffer, type PublishEntry } from './publish-buffer.ts';
 import {
   type Delivery,
   type DeliveryTarget,
   type DeliveryTools,
+  type Destination,
   deliverBatch,
+  unknownOutcome,
 } from './publish-delivery.ts';
 import { PublishingSequence } from './publishing-sequence.ts';
 
@@ -42,14 +45,22 @@ export interface PublisherOptions extends DeliveryTarget {
   readonly requestsInFlight?: number;
 }
 
+export interface SuperStreamPublisherOptions
+  extends Omit<PublisherOptions, 'stream' | 'create' | 'fencingToken'> {
+  /** Each message needs a `key`, or a `routingKey` if the super stream has binding keys. */
+  readonly superStream: string;
+}
+
 const BUFFER_BYTES_DEFAULT = 16 * 1024 * 1024;
-type FailedDelivery = Exclude<Delivery, { kind: 'answered' }>;
+const STREAM_OPTIONS = ['create', 'fencingToken'] as const;
+type FailedDelivery = Exclude<Delivery, { kind: 'answered' | 'partial' }>;
+type PartialDelivery = Extract<Delivery, { kind: 'partial' }>;
 type State =
   { readonly kind: 'open' | 'closed' } | { readonly kind: 'failed'; readonly error: ClientError };
 
 export class Publisher<Input = unknown> implements AsyncDisposable {
   readonly #tools: DeliveryTools;
-  readonly #options: PublisherOptions;
+  readonly #options: PublisherOptions & Destination;
   readonly #sequence: PublishingSequence | undefined;
   readonly #buffer: PublishBuffer;
   /** Each request in flight, with the number of messages that left the buffer before it. */
@@ -65,8 +76,10 @@ export class Publisher<Input = unknown> implements AsyncDisposable {
   /** The messages that wait for an asynchronous validator before they enter the buffer. */
   readonly #order = new CallOrder();
 
-  constructor(tools: DeliveryTools, options: PublisherOptions & SchemaOptions) {
+  constructor(tools: DeliveryTools, options: PublisherOptions & Destination & SchemaOptions) {
     this.#schema = requireSchema(options.schema);
+    const field = STREAM_OPTIONS.find((name) => options.isSuperStream && options[name]);
+    if (field) throw invalid(field, `${field} does not apply to a super stream; remove it`);
     if (options.name !== undefined && (options.requestsInFlight ?? 1) !== 1) {
       throw invalid('requestsInFlight', 'requestsInFlight must be 1 for a named publisher');
     }
@@ -215,23 +228,56 @@ export class Publisher<Input = unknown> implements AsyncDisposable {
         continue;
       }
       const delivery = await deliverBatch(this.#tools, { ...this.#options, isRepeat }, part);
-      if (delivery.kind !== 'answered' && this.#needsSplit(delivery, part)) {
-        isRepeat ||= delivery.kind === 'unknown';
+      if (delivery.kind === 'answered') {
+        this.#confirm(delivery, part);
+        continue;
+      }
+      if (delivery.kind !== 'partial' && this.#needsSplit(delivery, part)) {
+        isRepeat ||= mayRepeat(delivery);
         this.#buffer.lowerLimits(part, delivery.error);
         parts = this.#buffer.divide([part, ...parts].flat());
         continue;
       }
-      if (delivery.kind === 'unknown' && this.#mayRetryKeyed(delivery, part)) {
-        await this.#giveUpUnkeyed(delivery, part);
-        parts.unshift(part.filter(isKeyed));
-        isRepeat = true;
-        continue;
-      }
-      const others = this.#concludeOrRemoveCulprits(delivery, part);
+      const others = await this.#concludeFailure(delivery, part);
       if (others.length === 0) continue;
       parts.unshift(others);
-      isRepeat ||= delivery.kind === 'unknown';
+      isRepeat ||= mayRepeat(delivery);
     }
+  }
+
+  /** Returns the messages to send again. */
+  async #concludeFailure(
+    delivery: FailedDelivery | PartialDelivery,
+    batch: readonly PublishEntry[],
+  ): Promise<readonly PublishEntry[]> {
+    if (delivery.kind === 'partial') return await this.#concludePartial(delivery, batch);
+    if (delivery.kind === 'unknown' && this.#mayRetryKeyed(delivery, batch)) {
+      await this.#giveUpUnkeyed(delivery, batch);
+      return batch.filter(isKeyed);
+    }
+    const culprits = culpritsOf(delivery, batch);
+    if (culprits.size === 0) {
+      for (const { reject } of batch) reject(delivery.error);
+      if (delivery.kind === 'unknown' && this.#sequence !== undefined) this.#fail(delivery.error);
+      return [];
+    }
+    for (const [index, error] of culprits) batch[index]?.reject(error);
+    return batch.filter((_, index) => !culprits.has(index));
+  }
+
+  /** The messages of the other partitions become a smaller batch, so none is stored twice (SPEC LR61). */
+  async #concludePartial(
+    delivery: PartialDelivery,
+    batch: readonly PublishEntry[],
+  ): Promise<readonly PublishEntry[]> {
+    const { shares, uncertain, error } = delivery;
+    this.#confirm(delivery, batch);
+    const unsafe = pick(batch, uncertain).filter((entry) => !this.#isRepeatable([entry]));
+    const failure = unknownOutcome(error, unsafe);
+    for (const { reject } of unsafe) reject(failure);
+    const done = new Set([...unsafe, ...shares.flatMap(({ indexes }) => pick(batch, indexes))]);
+    await pauseBeforeRetry(this.#tools.retrying, { error, failures: 1 }, this.#tools.signal);
+    return batch.filter((entry) => !done.has(entry));
   }
 
   /** Whether only its messages without an idempotency key kept the batch from being retried. */
@@ -256,34 +302,22 @@ export class Publisher<Input = unknown> implements AsyncDisposable {
     return isSafe && isTooLarge && batch.length > 1;
   }
 
-  /** Returns the messages to resend, if others failed the batch. */
-  #concludeOrRemoveCulprits(
-    delivery: Delivery,
+  #confirm(
+    { shares, isRepeat }: { readonly shares: readonly Share[]; readonly isRepeat: boolean },
     batch: readonly PublishEntry[],
-  ): readonly PublishEntry[] {
-    const culprits = culpritsOf(delivery, batch.length);
-    if (culprits.size === 0) {
-      this.#conclude(delivery, batch);
-      return [];
+  ): void {
+    const expectsNewIds = !isRepeat && this.#sequence?.isContinued();
+    for (const { indexes, answer, hasUsedIds } of shares) {
+      const entries = pick(batch, indexes);
+      const isContested = expectsNewIds && (hasUsedIds || knownByIds(answer) > 0);
+      const conflict = isContested ? nameInUse(this.#options.name) : undefined;
+      outcomes(entries, answer).forEach((published, index) => {
+        const mayBeSkipped = hasUsedIds || published.outcome === 'duplicate';
+        if (conflict && mayBeSkipped) entries[index]?.reject(conflict);
+        else entries[index]?.resolve(published);
+      });
+      if (conflict) this.#fail(conflict);
     }
-    for (const [index, error] of culprits) batch[index]?.reject(error);
-    return batch.filter((_, index) => !culprits.has(index));
-  }
-
-  #conclude(delivery: Delivery, entries: readonly PublishEntry[]): void {
-    if (delivery.kind !== 'answered') {
-      for (const { reject } of entries) reject(delivery.error);
-      if (delivery.kind === 'unknown' && this.#sequence !== undefined) this.#fail(delivery.error);
-      return;
-    }
-    const { answer, isRepeat } = delivery;
-    const isContested = knownByIds(answer) > 0 && !isRepeat && this.#sequence?.isContinued();
-    const conflict = isContested ? nameInUse(this.#options.name) : undefined;
-    outcomes(entries, answer).forEach((published, index) => {
-      if (conflict && published.outcome === 'duplicate') entries[index]?.reject(conflict);
-      else entries[index]?.resolve(published);
-    });
-    if (conflict) this.#fail(conflict);
   }
 
   #fail(error: ClientError): void {
@@ -297,12 +331,28 @@ export class Publisher<Input = unknown> implements AsyncDisposable {
 }
 
 /** The errors of the messages that failed a batch, by index. Only a batch that is safe to repeat gets a refusal after a lost response. */
-function culpritsOf(delivery: Delivery, count: number): ReadonlyMap<number, ClientError> {
-  if (delivery.kind === 'answered') return new Map();
-  const { kind, error } = delivery;
+function culpritsOf(
+  { kind, error }: FailedDelivery,
+  batch: readonly PublishEntry[],
+): ReadonlyMap<number, ClientError> {
   if (error.code === KEY_REUSED) return reuseErrors(error);
-  const index = kind === 'refused' ? culprit(error, count) : undefined;
-  return new Map(index === undefined ? [] : [[index, error]]);
+  const index = kind === 'refused' ? culprit(error, batch.length) : undefined;
+  if (index === undefined) return new Map();
+  return new Map([index, ...unroutable(error, batch)].map((one) => [one, error]));
+}
+
+/** Whether a message that is sent again may already be stored. */
+function mayRepeat(delivery: FailedDelivery | PartialDelivery): boolean {
+  if (delivery.kind !== 'partial') return delivery.kind === 'unknown';
+  return delivery.isRepeat || delivery.uncertain.length > 0;
+}
+
+/** Without `indexes`, the whole batch. */
+function pick(
+  batch: readonly PublishEntry[],
+  indexes: readonly number[] | undefined,
+): readonly PublishEntry[] {
+  return indexes?.flatMap((index) => batch[index] ?? []) ?? batch;
 }
 
 function notSent(cause: ClientError): ClientError {

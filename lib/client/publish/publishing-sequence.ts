@@ -4,19 +4,18 @@
  */
 import { badAnswer, ClientError, invalid } from '../shared/client-error.ts';
 import { retried } from '../transport/retry.ts';
-import { streamPath } from '../transport/transport.ts';
-import type { DeliveryTarget, DeliveryTools } from './publish-delivery.ts';
+import { type DeliveryTools, type Destination, destinationPath } from './publish-delivery.ts';
 
 export class PublishingSequence {
   readonly #tools: DeliveryTools;
-  readonly #target: DeliveryTarget;
+  readonly #target: Destination;
   readonly #isFirstGiven: boolean;
   /** Undefined until loaded from the stream. */
   #next: number | undefined;
   #lastGiven: number | undefined;
   #mode: 'undecided' | 'given' | 'counted' = 'undecided';
 
-  constructor(tools: DeliveryTools, target: DeliveryTarget, firstId: number | undefined) {
+  constructor(tools: DeliveryTools, target: Destination, firstId: number | undefined) {
     this.#tools = tools;
     this.#target = target;
     this.#isFirstGiven = firstId !== undefined;
@@ -60,9 +59,9 @@ export class PublishingSequence {
 
   /** -1 when the stream does not know the name. */
   async #highest(): Promise<number> {
-    const { stream, name = '', create } = this.#target;
+    const { name = '', create } = this.#target;
     const { transport, retrying, signal } = this.#tools;
-    const path = streamPath(stream, 'publishers', name);
+    const path = destinationPath(this.#target, 'publishers', name);
     try {
       const response = await retried(retrying, signal, () =>
         transport.exchange({ method: 'GET', path, signal }),
@@ -77,8 +76,9 @@ export class PublishingSequence {
   }
 }
 
+/** A super stream has the highest id of all partitions in `max`. */
 function parseHighest(bytes: Uint8Array): number {
-  const id = /"publishing_id":([0-9]{1,16})[,}]/.exec(new TextDecoder().decode(bytes))?.[1];
+  const id = /"(?:publishing_id|max)":([0-9]{1,16})[,}]/.exec(new TextDecoder().decode(bytes))?.[1];
   if (id !== undefined && Number.isSafeInteger(Number(id))) return Number(id);
   throw badAnswer('the publisher has no publishing_id');
 }

@@ -6,6 +6,7 @@ import {
   type OutgoingMessages,
   publishRequest,
 } from '../publish/publish-request.ts';
+import type { Publisher, SuperStreamPublisherOptions } from '../publish/publisher.ts';
 import { Handlers } from '../push/handlers.ts';
 import type { Page } from '../read/page.ts';
 import type { ReadOptions } from '../read/read.ts';
@@ -13,7 +14,7 @@ import type { Reading } from '../read/reading.ts';
 import { badAnswer } from '../shared/client-error.ts';
 import type { Message } from '../shared/message.ts';
 import { normalize } from '../shared/options.ts';
-import type { Schema } from '../shared/schema.ts';
+import type { Schema, SchemaOptions } from '../shared/schema.ts';
 import { superStreamPath } from '../transport/transport.ts';
 import { declarationOf } from './declaration.ts';
 import { Group } from './group.ts';
@@ -91,15 +92,19 @@ export interface KeyReaders<Payload = unknown> {
   pages(options: KeyReadOptions): Reading<Page<Payload>>;
 }
 
+interface SuperStreamTools extends Omit<GroupPlace, 'path'> {
+  publisher<Input>(options: SuperStreamPublisherOptions & SchemaOptions): Publisher<Input>;
+}
+
 export class SuperStream<Payload = unknown, Input = Payload> extends Handlers<Payload> {
   readonly read: KeyReaders<Payload>['read'];
   readonly follow: KeyReaders<Payload>['follow'];
   readonly pages: KeyReaders<Payload>['pages'];
-  readonly #tools: Omit<GroupPlace, 'path'>;
+  readonly #tools: SuperStreamTools;
   readonly #name: string;
 
   constructor(
-    tools: Omit<GroupPlace, 'path'> & { readonly keyReaders: KeyReaders<Payload> },
+    tools: SuperStreamTools & { readonly keyReaders: KeyReaders<Payload> },
     name: string,
     schema?: Schema,
   ) {
@@ -183,6 +188,14 @@ export class SuperStream<Payload = unknown, Input = Payload> extends Handlers<Pa
     const request = { messages, options, schema: this.schema, isRouted: true, check };
     const { partitions } = await publishRequest(this.#resource, request);
     return partitions.map(published);
+  }
+
+  /** Batches a continuous flow of messages, with this super stream's schema unless it has its own. */
+  publisher<Sent = Input>(
+    options: Omit<SuperStreamPublisherOptions, 'superStream'> & SchemaOptions<unknown, Sent> = {},
+  ): Publisher<Sent> {
+    const schema = options?.schema ?? this.schema;
+    return this.#tools.publisher({ ...options, schema, superStream: this.#name });
   }
 
   /** Looks up a key's partition. With binding keys, pass the routing key. */

@@ -182,7 +182,7 @@ export const normalize = {
   polling: accepting('polling', 'mode maxIntervalMs'),
   publisher: accepting(
     'publisher',
-    'stream name=publisher epoch firstId=publishing_id fencingToken create keepFirst lingerMs maxBatch bufferBytes requestsInFlight schema',
+    'stream superStream name=publisher epoch firstId=publishing_id fencingToken create keepFirst lingerMs maxBatch bufferBytes requestsInFlight schema',
   ),
   message: accepting(
     'message',

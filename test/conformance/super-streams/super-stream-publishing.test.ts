@@ -43,6 +43,7 @@ describe('partitioning by key', () => {
         {
           partition: 1,
           stream: 'o-1',
+          indexes: [0, 1],
           outcome: 'stored',
           start: 1,
           end: 3,

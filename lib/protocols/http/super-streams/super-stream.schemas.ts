@@ -120,6 +120,7 @@ const partitionOutcome = lazy(() =>
       partition: partitionNumber(),
       stream: z.string(),
       stream_id: streamIdValue('The partition’s stream id.').optional(),
+      indexes: z.array(z.int().min(0)).describe('The indexes of its messages in the request.'),
       outcome: z
         .enum(['stored', 'duplicate', 'held', 'rejected', 'failed'])
         .describe(

@@ -313,13 +313,7 @@ function checkedResult({ partitions, repeatable }: SuperStreamResult, query: Pub
     name: `partition ${number}`,
     outcome,
   }));
-  requireAllTaken({ outcomes, repeatable, details: { partitions: reported } }, query);
-  const sum = (field: 'stored' | 'duplicates') =>
-    reported.reduce((all, { [field]: count }) => all + count, 0);
-  return {
-    stored: sum('stored'),
-    duplicates: sum('duplicates'),
-    partitions: reported,
+  const receipts = {
     held: serializeReceipts(
       partitions.flatMap(({ outcome }) => ('published' in outcome ? outcome.published.held : [])),
     ),
@@ -327,14 +321,23 @@ function checkedResult({ partitions, repeatable }: SuperStreamResult, query: Pub
       partitions.flatMap(({ outcome }) => ('published' in outcome ? outcome.published : [])),
     ),
   };
+  requireAllTaken({ outcomes, repeatable, details: { partitions: reported, ...receipts } }, query);
+  const sum = (field: 'stored' | 'duplicates') =>
+    reported.reduce((all, { [field]: count }) => all + count, 0);
+  return {
+    stored: sum('stored'),
+    duplicates: sum('duplicates'),
+    partitions: reported,
+    ...receipts,
+  };
 }
 
 function partitionFailures({ partitions }: SuperStreamResult): readonly unknown[] {
   return partitions.flatMap(({ outcome }) => (outcome.kind === 'failed' ? [outcome.error] : []));
 }
 
-function serializeOutcome({ number, stream, outcome }: PartitionOutcome) {
-  const named = { partition: number, stream, outcome: outcome.kind };
+function serializeOutcome({ number, stream, indexes, outcome }: PartitionOutcome) {
+  const named = { partition: number, stream, indexes, outcome: outcome.kind };
   if (!('published' in outcome)) {
     return { ...named, stored: 0, duplicates: 0, ...serializeFailure(outcome) };
   }
