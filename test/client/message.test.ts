@@ -17,9 +17,28 @@ describe('a message', () => {
     expect(message.json()).toEqual({ a: [1] });
   });
 
-  test('P10: throws on text for invalid UTF-8, and keeps a byte order mark', () => {
+  test('P10: throws on text for invalid UTF-8', () => {
     expect(() => messageOf({ body: Uint8Array.of(0xff) }).text()).toThrow(TypeError);
-    expect(messageOf({ body: utf8('\u{feff}x') }).text()).toBe('\u{feff}x');
+  });
+
+  test.for([
+    ['text/plain; charset=ISO-8859-1', Buffer.from('José', 'latin1')],
+    ['text/plain;charset="utf-16le"', Buffer.from('José', 'utf16le')],
+    ['text/plain; charset=utf-8', Buffer.from('\u{feff}José', 'utf16le')],
+    ['text/plain', Buffer.from('\u{feff}José', 'utf16le').swap16()],
+    ['text/plain; charset=ISO-8859-1', utf8('\u{feff}José')],
+    ['application/json; charset=ISO-8859-1', utf8('José')],
+    ['application/ld+json;charset=ISO-8859-1', utf8('José')],
+  ] as const)('LR63 IN61: decodes text of type %s', ([contentType, body]) => {
+    expect(messageOf({ body, contentType }).text()).toBe('José');
+  });
+
+  test('LR63: keeps the stored bytes in JSON.stringify, whatever the charset', () => {
+    const contentType = 'text/plain; charset=ISO-8859-1';
+    const latin1 = messageOf({ body: Uint8Array.of(0xe9), contentType });
+
+    expect(latin1.toJSON()).toMatchObject({ base64: '6Q==' });
+    expect(messageOf({ body: utf8('\u{feff}x') }).toJSON()).toMatchObject({ text: '\u{feff}x' });
   });
 
   test('P10: decodes an escaped header name correctly after a look-alike was parsed', () => {

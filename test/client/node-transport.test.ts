@@ -8,6 +8,7 @@ import { execPath } from 'node:process';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { runInNewContext } from 'node:vm';
+import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { signedFetch as sdkSignedFetch } from '../../lib/client/aws.ts';
 import { connect } from '../../lib/client/connect.ts';
@@ -155,7 +156,8 @@ test.for([signedFetch, sdkSignedFetch])(
       );
     const [usual, plain] = requests;
     expect(plain.headers.authorization).toContain('x-amz-meta');
-    expect(usual).toMatchObject(plain);
+    const { 'accept-encoding': _, ...headers } = plain.headers;
+    expect(usual).toMatchObject({ ...plain, headers });
   },
 );
 
@@ -316,6 +318,33 @@ test('LR24: follows NODE_USE_ENV_PROXY', async () => {
   await promisify(execFile)(execPath, ['--input-type=module', '-e', program], { env });
 
   expect([proxy.targets.length, requests.length]).toEqual([1, 1]);
+});
+
+test('LR64: works behind a proxy that compresses unless it is forbidden to', async () => {
+  const { url } = await serve((request, response) =>
+    request.headers['accept-encoding'] === 'identity'
+      ? response.end(PUBLISHED)
+      : response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync(PUBLISHED)),
+  );
+  const stream = connect({ url, transport: 'node' }).stream('s');
+
+  expect(await stream.publish({ text: 'a' })).toMatchObject({ stored: 1 });
+});
+
+test('LR65: follows proxy settings that change after the first request', async () => {
+  const { url, requests } = await serve();
+  using proxy = await startProxy(Number(new URL(url).port));
+  const program = `import http from 'node:http';
+    import { connect } from './lib/client/connect.ts';
+    const publish = (url) => connect({ url, retry: { attempts: 1 } }).stream('s').publish({ text: 'a' });
+    await publish('${url}');
+    const restore = http.setGlobalProxyFromEnv({ HTTP_PROXY: '${proxy.url}' });
+    await publish('${url}');
+    restore();
+    await publish('${url}');`;
+  await promisify(execFile)(execPath, ['--input-type=module', '-e', program], { env: {} });
+
+  expect([proxy.targets.length, requests.length]).toEqual([1, 3]);
 });
 
 test.for([0, 2 ** 31, Number.POSITIVE_INFINITY])('LR34: timeoutMs %d is refused', (timeoutMs) => {

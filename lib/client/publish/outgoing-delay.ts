@@ -1,6 +1,7 @@
 /** Validates a message's delay before it is sent (SPEC L2, L3). */
 import { invalid } from '../shared/client-error.ts';
 import { type Duration, millisecondsOf } from '../shared/duration.ts';
+import { type TemporalTime, timeText } from '../shared/time-text.ts';
 import { wholeTime } from '../shared/whole-times.ts';
 
 /** Set at most one. */
@@ -9,14 +10,12 @@ export interface OutgoingDelay {
   readonly delay?: Duration;
   /** Counts from when the service accepts the message. At most 10 years; 0 or less means no delay. */
   readonly delayMs?: number;
-  /** Epoch milliseconds, RFC 3339 or a Date. A past time means no delay. */
+  /** Epoch milliseconds, RFC 3339, a Date or a `Temporal` time. A past time means no delay. */
   readonly deliverAt?: number | string | DateLike;
 }
 
-/** The part of `Date` that the client uses. It never reads the local clock. */
-export interface DateLike {
-  getTime(): number;
-}
+/** The part of `Date` that the client uses, or a `Temporal` time. The client never reads the local clock. */
+export type DateLike = { getTime(): number } | TemporalTime;
 
 /** The API's form of a delay. */
 export type WrittenDelay = { readonly delay_ms: number } | { readonly deliver_at: number | string };
@@ -52,8 +51,12 @@ function writeExact({ delayMs, deliverAt }: OutgoingDelay): WrittenDelay | undef
     throw invalid('delayMs', `delayMs must be a number, at most ${DELAY_MS_MAX} (10 years)`);
   }
   if (deliverAt === undefined) return undefined;
-  if (typeof deliverAt === 'string') return { deliver_at: deliverAt };
-  const written = typeof deliverAt === 'object' ? deliverAt?.getTime?.() : wholeTime(deliverAt);
+  const time = timeText(deliverAt);
+  if (typeof time === 'string') return { deliver_at: time };
+  const written = typeof time === 'object' ? time?.getTime?.() : wholeTime(time);
   if (Number.isSafeInteger(written)) return { deliver_at: written };
-  throw invalid('deliverAt', 'deliverAt must be milliseconds since 1970, a Date or RFC 3339 text');
+  throw invalid(
+    'deliverAt',
+    'deliverAt must be milliseconds since 1970, a Date, a Temporal time or RFC 3339 text',
+  );
 }

@@ -1,6 +1,5 @@
 /** Counts and lists delayed messages through bounded requests, whose parts are in no order. */
 
-import type { DateLike } from '../publish/outgoing-delay.ts';
 import { invalid } from '../shared/client-error.ts';
 import { apiFields } from '../shared/options.ts';
 import { Resource } from './resource.ts';
@@ -20,7 +19,7 @@ interface ScannedPart<Entry> {
 /** JSON would turn an invalid time into null, which widens the selection. */
 export function selectionFields(selection: object): Readonly<Record<string, unknown>> {
   const fields = Object.entries(apiFields(selection)).map(([name, given]) => {
-    const value = (given as Partial<DateLike> | null)?.getTime?.() ?? given;
+    const value = (given as { getTime?(): number } | null)?.getTime?.() ?? given;
     if (TIME_FIELD.test(name) && typeof value === 'number' && !Number.isFinite(value))
       throw invalid(
         name,

@@ -33,6 +33,7 @@ export interface ScheduleDeclaration<Input = unknown> extends DelayedTarget {
 
 export interface ScheduleEntry extends Omit<ScheduleDeclaration, 'message' | 'delay'> {
   readonly name: string;
+  readonly every?: string | number;
   readonly at?: number;
   readonly paused: boolean;
   readonly state: 'active' | 'paused' | 'finished' | 'destination_missing' | 'failing';

@@ -1,13 +1,14 @@
 /** Finds messages by key or offset, with their state in every group (SPEC S21). */
 
 import type { HandlerError } from '../push/push.ts';
+import type { Position } from '../read/position.ts';
 import type { Message } from '../shared/message.ts';
 import type { Delivery } from './group.ts';
 import type { Listing, ListOptions, Resource } from './resource.ts';
 
 export type TraceOptions =
   | { readonly offset: number }
-  | { readonly key: string; readonly from?: number | string; readonly limit?: number };
+  | { readonly key: string; readonly from?: Position; readonly limit?: number };
 
 export interface GroupTrace {
   readonly group: string;

@@ -1,8 +1,9 @@
 /** Durations that the client evaluates itself. */
 import { withUnitSymbols } from '../../wire/unit-words.ts';
+import { type TemporalDuration, timeText } from './time-text.ts';
 
-/** `'1m'`, `'500ms'`, `'30 days'`, or milliseconds. A fraction of a millisecond is rounded up. */
-export type Duration = string | number;
+/** `'1m'`, `'500ms'`, `'30 days'`, a `Temporal.Duration`, or milliseconds. A fraction of a millisecond is rounded up. */
+export type Duration = string | number | TemporalDuration;
 
 const UNITS_MS: ReadonlyMap<string | undefined, number> = new Map([
   ['ms', 1],
@@ -21,10 +22,12 @@ const LONG_UNIT_SYMBOL = /^[^P]*[0-9] ?[MY](?![A-Za-z])/;
 const ISO_8601 = /^P((?:[0-9.]+[WD])*)(?:T(.+))?$/;
 
 /** NaN unless the duration has unit names, or symbols up to weeks, as in `1 month`, `1m30s`, `1.5h`, `7D` or `PT5M`. */
-export function millisecondsOf(duration: Duration): number {
+export function millisecondsOf(given: Duration): number {
+  const duration = timeText(given);
   // A negative fraction must not become a valid 0.
   if (typeof duration === 'number' && duration > 0) return Math.ceil(duration);
   if (typeof duration !== 'string') return duration;
+  if (duration.startsWith('-P')) return -millisecondsOf(duration.slice(1));
   if (LONG_UNIT_SYMBOL.test(duration)) return Number.NaN;
   const text = withUnitSymbols(duration).replace(ISO_8601, (_, days, time = '') =>
     `${days}${time}`.toLowerCase(),

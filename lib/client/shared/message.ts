@@ -9,6 +9,7 @@ import { scanFields } from '../../wire/json-text.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import { parseTraceparent, parseTracestate } from '../../wire/trace-context.ts';
 import { base64 } from '../read/message-lines.ts';
+import { bodyText } from './body-text.ts';
 import { markClass } from './class-mark.ts';
 
 /** Preserves a byte order mark and throws on invalid UTF-8. */
@@ -78,9 +79,9 @@ export class Message<Payload = unknown> {
     };
   }
 
-  /** Throws TypeError on invalid UTF-8. */
+  /** Decodes by the byte order mark, or else the declared charset, or else as UTF-8. Throws on invalid bytes or an unknown charset. */
   text(): string {
-    return decoder.decode(this.body);
+    return bodyText(this.body, this.contentType);
   }
 
   /** Pass this as `from` to continue after the message. Undefined without a `sourceId`. */
@@ -116,11 +117,11 @@ export class Message<Payload = unknown> {
 
 markClass(Message, 'Message');
 
-/** Uses `json` unless a number would lose digits. */
+/** Uses `json` unless a number would lose digits. The charset is not used, because the field stands for the stored bytes. */
 function bodyField(message: Message): JsonMembers {
   let text: string | undefined;
   try {
-    text = message.text();
+    text = decoder.decode(message.body);
     if (!/[/+]json\b/i.test(message.contentType)) return { text };
     const json: unknown = JSON.parse(text);
     return keepsPrecision(text) ? { json } : { text };

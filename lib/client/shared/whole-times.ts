@@ -3,6 +3,7 @@
 import { isFields } from '../../wire/fields.ts';
 import { withUnitSymbols } from '../../wire/unit-words.ts';
 import { millisecondsOf } from './duration.ts';
+import { timeText } from './time-text.ts';
 
 /** The API's fields that hold a duration or a time. */
 const TIME_FIELDS: ReadonlySet<string> = new Set([
@@ -43,7 +44,8 @@ const PARENT_FIELDS: ReadonlySet<string> = new Set([
 const FINE_DURATION = /\.(?:[0-9]+ms|[0-9]{4})/;
 
 /** Leaves any other value for the service to judge. */
-export function wholeTime<Value>(value: Value): Value | number | string {
+export function wholeTime<Value>(given: Value): ReturnType<typeof timeText<Value>> | number {
+  const value = timeText(given);
   if (typeof value === 'number') return millisecondsOf(value);
   // Digits alone can be a time.
   if (typeof value !== 'string' || /^0+$/.test(value) || Number.isNaN(millisecondsOf(value)))

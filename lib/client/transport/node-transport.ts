@@ -38,12 +38,12 @@ const DEAD_CONNECTION: ReadonlySet<unknown> = new Set(['ECONNRESET', 'EPIPE', 'E
  */
 class Pool {
   readonly agent: Agent;
+  readonly proxyEnv: unknown;
   readonly #freedMs = new WeakMap<object, number>();
   readonly #idleMsMax = new WeakMap<object, number>();
 
-  constructor(module: HttpModule) {
-    // NODE_USE_ENV_PROXY and its equivalents configure only the global agent.
-    const { proxyEnv } = module.globalAgent.options ?? {};
+  constructor(module: HttpModule, proxyEnv: unknown) {
+    this.proxyEnv = proxyEnv;
     this.agent = new module.Agent({ keepAlive: true, timeout: IDLE_MS_MAX, proxyEnv });
     this.agent.on('free', (socket) => this.#freedMs.set(socket, wallMs()));
   }
@@ -73,6 +73,17 @@ class Pool {
 }
 
 const pools: { [Name in Protocol]?: Pool } = {};
+
+/** NODE_USE_ENV_PROXY and its equivalents configure only the global agent, and can do so at any time. */
+function poolOf(protocol: Protocol, module: HttpModule): Pool {
+  const { proxyEnv } = module.globalAgent.options ?? {};
+  const current = pools[protocol];
+  if (current && current.proxyEnv === proxyEnv) return current;
+  current?.discardAll();
+  const pool = new Pool(module, proxyEnv);
+  pools[protocol] = pool;
+  return pool;
+}
 
 /** A request that got no answer may have met a connection that was dropped silently, along with the others. */
 export function discardIdleConnections(): void {
@@ -155,13 +166,14 @@ function start(load: LoadModule, exchange: Exchange): void {
   signal?.throwIfAborted();
   const protocol = protocolOf(url.href);
   const module = load(protocol);
-  pools[protocol] ??= new Pool(module);
-  const pool = pools[protocol];
+  const pool = poolOf(protocol, module);
   pool.discardStale();
   // `instanceof` would fail for the bytes of another realm, as under jsdom.
   const body = (exchange.body ?? undefined) as Uint8Array | undefined;
   const headers = {
     accept: '*/*',
+    // Without it, a proxy may compress the response.
+    'accept-encoding': 'identity',
     // Firewalls refuse a request without one.
     'user-agent': 'node',
     ...headerFields(exchange.headers),

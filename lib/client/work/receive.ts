@@ -3,7 +3,7 @@
 import { BINARY_CLAIM_TYPE } from '../../wire/binary-claim.ts';
 import type { Gap } from '../read/page.ts';
 import { askGroup, type GroupPlace } from '../resources/group-request.ts';
-import type { Terms } from '../resources/group-settings.ts';
+import type { Duration, Terms } from '../resources/group-settings.ts';
 import { warnOnConsole } from '../shared/options.ts';
 import { wholeTime } from '../shared/whole-times.ts';
 import type { Retrying } from '../transport/retry.ts';
@@ -19,7 +19,7 @@ export interface ReceiveRequest {
   readonly max: number | undefined;
   /** How long to wait for the first message. */
   readonly waitSeconds: number;
-  readonly lease?: string | number | undefined;
+  readonly lease?: Duration | undefined;
   /** Acknowledged in the same write. If that fails, no messages are claimed. */
   readonly settle?: Settlement | undefined;
   /** Asks for a batch under stream order. */

@@ -3,10 +3,11 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { Delivery, GroupTrace, Message } from '../../client/connect.ts';
-import { charsetOf, decoderFor } from '../../core/text.ts';
+import { decoderFor } from '../../core/text.ts';
 import { describeOutcome, redriveWords } from '../../reports/dead-letter-text.ts';
 import { errorText } from '../../reports/diagnosis.ts';
 import { bytes, count } from '../../reports/units.ts';
+import { charsetOf } from '../../wire/content-type.ts';
 import { asFields } from '../../wire/fields.ts';
 import { indentJson, time, valueText, withoutJsonEscapes } from './format.ts';
 import { KeyLink } from './key-link.tsx';

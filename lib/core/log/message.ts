@@ -99,15 +99,6 @@ export function checkContentType(contentType: string): RejectedMessage | undefin
   return { kind: 'reject', code: 'invalid_request', field: 'content_type', reason };
 }
 
-/** Whether bodies of this type are JSON text: `application/json` and every `…+json`. */
-export function isJsonType(contentType: string): boolean {
-  if (contentType === 'application/json') return true;
-  if (contentType === 'text/plain; charset=utf-8' || contentType === 'application/octet-stream')
-    return false;
-  const essence = contentType.split(';', 1)[0]?.trim().toLowerCase() ?? '';
-  return essence === 'application/json' || essence.endsWith('+json');
-}
-
 export function isTextType(contentType: string): boolean {
   return contentType.slice(0, 'text/'.length).toLowerCase() === 'text/';
 }

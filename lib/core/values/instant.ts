@@ -20,8 +20,8 @@ const RFC_3339 =
 
 const DATE_TIME =
   /^(\d{4})-(\d{2})-(\d{2})(?:[Tt ]([01]\d|2[0-3]):([0-5]\d)(?::([0-5]\d)(?:[.,](\d+))?)?(.*))?$/s;
-/** An unescaped plus in a query arrives as a space. */
-const ZONE = /^(?:[Zz]| UTC| ?([-+ ])([01]\d|2[0-3])(?::?([0-5]\d))?)$/;
+/** An unescaped plus in a query arrives as a space. The suffixes of RFC 9557 add nothing to the offset. */
+const ZONE = /^(?:[Zz]| UTC| ?([-+ ])([01]\d|2[0-3])(?::?([0-5]\d))?)(?:\[[^[\]]+\])*$/;
 
 const ACCEPTED =
   'use milliseconds since 1970 such as 1795946400000, or RFC 3339 such as 2026-11-29T10:00:00Z';

@@ -12,12 +12,12 @@ import {
   checkAmqpSizes,
   checkContentType,
   checkSizes,
-  isJsonType,
   planHeaders,
   type RejectedMessage,
 } from '../../core/log/message.ts';
 import { propertiesError } from '../../core/log/properties.ts';
 import type { Batch } from '../../ports/log-store.ts';
+import { isJsonType } from '../../wire/content-type.ts';
 import { compactJson, dropFields, withoutFields } from '../../wire/json-text.ts';
 import { encodeRecords, recordBytes, type WireRecord } from '../../wire/record.ts';
 import type { DelayRequest } from '../delayed/delay-messages.ts';

@@ -36,7 +36,10 @@ test('IN61: the charset of a JSON body is not used', async ({ api }) => {
 
   expect(
     await steps(api).publish(latin1, typed('application/json; charset=ISO-8859-1')),
-  ).toMatchObject({ code: 'invalid_request', detail: expect.stringContaining('not valid UTF-8') });
+  ).toMatchObject({
+    code: 'invalid_request',
+    detail: expect.stringMatching(/not valid UTF-8.*raw=true/),
+  });
 });
 
 test('IN12 P6: size limits apply after conversion', async ({ api }) => {

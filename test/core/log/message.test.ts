@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest';
 import {
   checkContentType,
   checkSizes,
-  isJsonType,
   isTextType,
   planHeaders,
 } from '../../../lib/core/log/message.ts';
+import { isJsonType } from '../../../lib/wire/content-type.ts';
 
 const ok = (...dropped: readonly string[]) => ({ kind: 'ok', dropped });
 

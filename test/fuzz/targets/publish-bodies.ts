@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
-import { isJsonType } from '../../../lib/core/log/message.ts';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
 import { parsePublish } from '../../../lib/protocols/http/body/parse-publish.ts';
 import { ByteWriter } from '../../../lib/protocols/http/read/byte-writer.ts';
@@ -16,6 +15,7 @@ import {
   writeMessageLines,
 } from '../../../lib/protocols/http/read/message-json.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
+import { isJsonType } from '../../../lib/wire/content-type.ts';
 import { decodeRecord, logicalBytes, type WireRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
 import { at } from '../../support/batches.ts';

@@ -38,7 +38,8 @@ export function* jsonSequence(
   fieldPath: string,
   firstLine = 1,
 ): Generator<Uint8Array, void, void> {
-  if (!isUtf8(bytes)) throw notUtf8(fieldPath);
+  if (!isUtf8(bytes))
+    throw notUtf8(fieldPath, ', or add ?raw=true to store the body as one message');
   const first = skipSpace(bytes, 0);
   let start = first;
   do {
@@ -104,10 +105,10 @@ export function isArrayAt(source: Uint8Array, { start }: Pick<JsonPiece, 'start'
   return source[start] === OPEN_ARRAY;
 }
 
-function notUtf8(fieldPath: string): LogError {
+function notUtf8(fieldPath: string, alternative = ''): LogError {
   return invalid(
     fieldPath,
-    `${fieldPath} is not valid UTF-8; convert it to UTF-8, because JSON has no other charset`,
+    `${fieldPath} is not valid UTF-8; convert it to UTF-8, because JSON has no other charset${alternative}`,
   );
 }
 

@@ -12,8 +12,8 @@ import {
   REQUIRED_ATTRIBUTES,
 } from '../../../core/log/event-attribute.ts';
 import { addedTraceHeaders } from '../../../core/log/http-headers.ts';
-import { isJsonType } from '../../../core/log/message.ts';
 import type { StoredChunk } from '../../../ports/log-store.ts';
+import { isJsonType } from '../../../wire/content-type.ts';
 import type { JsonPiece } from '../../../wire/json-text.ts';
 import { compactJson, scanFields, withoutFields } from '../../../wire/json-text.ts';
 import { decodeRecord, type WireRecord } from '../../../wire/record.ts';

@@ -2,9 +2,10 @@
 
 import { isUtf8 } from 'node:buffer';
 import { markedText, withoutMarks } from '../../../core/log/http-headers.ts';
-import { isJsonType, isTextType } from '../../../core/log/message.ts';
-import { bodyAsUtf8, charsetOf } from '../../../core/text.ts';
+import { isTextType } from '../../../core/log/message.ts';
+import { bodyAsUtf8 } from '../../../core/text.ts';
 import type { StoredChunk } from '../../../ports/log-store.ts';
+import { charsetOf, isJsonType } from '../../../wire/content-type.ts';
 import { encodeFrameHeader } from '../../../wire/frame.ts';
 import { isPlainText } from '../../../wire/json-grammar.ts';
 import { compactJson } from '../../../wire/json-text.ts';

@@ -2,10 +2,10 @@
 
 import * as z from 'zod';
 import { CONTROL_BODY_BYTES_MAX } from '../../../core/log/limits.ts';
-import { isJsonType } from '../../../core/log/message.ts';
 import { type AliasTable, withoutAliases } from '../../../core/values/field-aliases.ts';
 import { type Fields, type RejectedSetting, tryParse } from '../../../core/values/field-table.ts';
 import { invalid, LogError } from '../../../services/shared/log-error.ts';
+import { isJsonType } from '../../../wire/content-type.ts';
 import { scanFields } from '../../../wire/json-text.ts';
 import {
   asObject,

@@ -3,7 +3,8 @@
  * content type and bytes. If the sender chose another, a header records it so the event round-trips (SPEC CE4).
  */
 import { isUtf8 } from 'node:buffer';
-import { isJsonType, isTextType } from '../../../core/log/message.ts';
+import { isTextType } from '../../../core/log/message.ts';
+import { isJsonType } from '../../../wire/content-type.ts';
 import { isJsonText } from '../../../wire/json-grammar.ts';
 
 export type DataForm = 'json' | 'text' | 'base64';
