@@ -13,6 +13,8 @@ export interface PushCall extends Restorable {
   readonly sourceId: string;
   readonly ordering: Ordering;
   readonly isSingleActive?: boolean;
+  /** Whether the handler may ask for larger calls (SPEC PU65). */
+  readonly mayGrow?: boolean;
   /** The group and its epoch, for `messageIdOf`. */
   readonly idPrefix: string;
   /** Exactly the messages to send, in delivery order. */

@@ -83,6 +83,7 @@ export interface PushEvent {
       delays?: number;
       ordering?: string;
       single_active?: true;
+      may_grow?: true;
       timeout_ms?: number;
     };
   }[];

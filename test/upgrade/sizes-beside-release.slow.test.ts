@@ -8,6 +8,7 @@ import { createApi } from '../support/api.ts';
 import { fileInProcess } from '../support/api-test.ts';
 import { declareGroup, GROUP, receive, shown } from '../support/groups/group-steps.ts';
 import { createStream, numbered, publish } from '../support/publish/publish-steps.ts';
+import { ok } from '../support/queues/queue-steps.ts';
 import { isUnavailable, LAST_RELEASE, unpackRelease } from './released-build.ts';
 
 const SETTINGS = { lease: '5s' };
@@ -32,7 +33,7 @@ describe.skipIf(isUnavailable(LAST_RELEASE))('beside the last release', () => {
   async function start() {
     const aws = { table: createMemoryTable(), objects: createMemoryObjects() };
     const [older, newer] = [release.createApi, createApi].map((build) =>
-      build({ store: 'aws', aws }),
+      build({ store: 'aws', aws, pushCaller: { refusal: async () => undefined } }),
     );
     onTestFinished(async () => {
       await Promise.all([older.close(), newer.close()]);
@@ -62,5 +63,18 @@ describe.skipIf(isUnavailable(LAST_RELEASE))('beside the last release', () => {
     expect(await received(newer, 'new')).toHaveLength(2_000);
     expect(await received(older, 'new')).toHaveLength(0);
     expect(await received(older, 'old')).toHaveLength(1_000);
+  });
+
+  test('U1 PU64: an unset batch_size is 10 to the last release, and its 10 counts as set', async () => {
+    const { older, newer } = await start();
+    await declareGroup(older, SETTINGS);
+    const sizesAfterPut = async (api) => {
+      await ok(api, `PUT ${GROUP}/push`, { function: 'f', paused: true });
+      const targets = await Promise.all([older, newer].map((one) => ok(one, `GET ${GROUP}/push`)));
+      return targets.map(({ batch_size }) => batch_size);
+    };
+
+    expect(await sizesAfterPut(older)).toEqual([10, 10]);
+    expect(await sizesAfterPut(newer)).toEqual([10, null]);
   });
 });

@@ -1,7 +1,9 @@
 /** Turns the function that `work` takes into a push target: a Lambda handler or a webhook (SPEC LR15, LR16). */
 
 import { asFields } from '../../wire/fields.ts';
+import { PUSH_BATCH_SIZE_MAX } from '../../wire/pushed-batch.ts';
 import type { DeliveryTools } from '../publish/publish-delivery.ts';
+import { isSmallFunction } from '../read/small-function.ts';
 import { invalid } from '../shared/client-error.ts';
 import { countingHops, HOPS_MAX_DEFAULT } from '../shared/hops.ts';
 import { normalize, warnOnConsole } from '../shared/options.ts';
@@ -57,6 +59,9 @@ export interface Webhook {
   (request: Request): Promise<Response>;
 }
 
+/** A function of 128 MB has room for the parsed event of such a call. */
+const SMALL_FUNCTION_BATCH_SIZE_MAX = 250;
+
 const BODY_USED =
   "the request's body was read before webhook(), which needs its bytes; add the route before express.json(), or turn off the route's body parser";
 const NO_SECRET = "the secret function of webhook() must return the push target's whsec_… key";
@@ -85,11 +90,15 @@ export class Handlers<Payload = unknown> {
     const { retrying, warn = warnOnConsole } = this.#source;
     const { maxHops = HOPS_MAX_DEFAULT, ...settings } = normalize.handler(options);
     const run = this.#runner(countingHops(this.validating(handler, 'handler'), maxHops), settings);
-    return async (event, context) =>
-      await run(decodeEvent(event, this.#source), {
+    const maxBatchSize = isSmallFunction() ? SMALL_FUNCTION_BATCH_SIZE_MAX : PUSH_BATCH_SIZE_MAX;
+    return async (event, context) => {
+      const call = decodeEvent(event, this.#source);
+      const result = await run(call, {
         remainingMs: context?.getRemainingTimeInMillis?.(),
         guard: lambdaGuard(retrying.timer, warn),
       });
+      return call.mayGrow ? { ...result, maxBatchSize } : result;
+    };
   }
 
   /** Also takes a function as `secret`. */

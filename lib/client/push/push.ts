@@ -18,7 +18,7 @@ import { apiFields, rejectNull } from '../shared/options.ts';
 export interface PushOptions {
   /** `sqs` by default for a function, and `raw`, one message's body, for a URL. */
   readonly format?: 'sqs' | 'batch' | 'raw' | null;
-  /** Messages per call: 10 by default, and always 1 for `raw`. */
+  /** Messages per call, and always 1 for `raw`. If unset it is 10, and the calls to `handler()` grow with a backlog. */
   readonly batchSize?: number | null;
   /** How long to wait for a full batch, up to 20 s. */
   readonly batchWindow?: Duration | null;
@@ -96,7 +96,7 @@ export interface PushInfo {
   /** Cut to its origin for a caller without `tag:push`. */
   readonly url: string | null;
   readonly format: 'sqs' | 'batch' | 'raw';
-  readonly batch_size: number;
+  readonly batch_size: number | null;
   readonly batch_window: string;
   readonly concurrency: number;
   readonly rate: { readonly calls: number; readonly per: string } | null;

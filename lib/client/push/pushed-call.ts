@@ -14,6 +14,8 @@ export interface PushedCall extends Order {
   /** In delivery order, each with its id. */
   readonly messages: ReadonlyMap<DeliveredMessage, string>;
   readonly timeoutMs: number | undefined;
+  /** The user has set no size, so the response can ask for larger calls. */
+  readonly mayGrow: boolean;
   /** Undefined for a queue. */
   readonly group?: string | undefined;
 }
@@ -31,6 +33,7 @@ interface CallFields {
   readonly source_id?: string;
   readonly ordering?: string;
   readonly single_active?: boolean;
+  readonly may_grow?: boolean;
   readonly timeout_ms?: number;
 }
 
@@ -92,6 +95,7 @@ function callOf(
     ...parseOrdering(fields?.ordering ?? 'key'),
     isSingleActive: fields?.single_active === true,
     timeoutMs: fields?.timeout_ms,
+    mayGrow: fields?.may_grow === true,
     group: fields?.group,
   };
 }

@@ -1,5 +1,6 @@
 /** Runs a handler over the messages of a push call, and lists those that did not succeed (SPEC LR15). */
 
+import { PUSH_BATCH_SIZE_DEFAULT } from '../../wire/pushed-batch.ts';
 import { NACK_DELAY_MS_MAX, PUSH_REJECTIONS_MAX } from '../../wire/request-limits.ts';
 import { ignored } from '../resources/group-request.ts';
 import { millisecondsOf } from '../shared/duration.ts';
@@ -12,6 +13,7 @@ import { holdsSuccessors } from '../work/order.ts';
 import type { DeliveredMessage } from '../work/received.ts';
 import { RETRY_AFTER_ADVICE } from '../work/retry-after.ts';
 import { type Handler, type HandlerOptions, workOff } from '../work/work.ts';
+import { CallBudget } from './call-budget.ts';
 import type { PushedCall } from './pushed-call.ts';
 
 export type PushHandlerOptions = Omit<HandlerOptions, 'signal'>;
@@ -35,6 +37,8 @@ export interface PushResult {
   keepsOrder?: true;
   /** Set under key order. Without it, the next call has one message of each key. */
   keepsKeyOrder?: true;
+  /** Set by `handler` if the target has no `batch_size`. Without it, a call has at most 10 messages. */
+  maxBatchSize?: number;
 }
 
 export interface CallLimits {
@@ -63,12 +67,13 @@ const TIMED_OUT = {
 
 /** Responds when the time is up even if a handler still runs, so that the finished messages do not repeat. */
 export async function workOffCall(
-  { messages, group, timeoutMs = Number.POSITIVE_INFINITY, ...order }: PushedCall,
+  { messages, group, mayGrow, timeoutMs = Number.POSITIVE_INFINITY, ...order }: PushedCall,
   handler: Handler,
   { timer, warn, signal, guard, remainingMs = Number.POSITIVE_INFINITY, ...options }: CallOptions,
 ): Promise<PushResult> {
   const usableMs = Math.min(timeoutMs, remainingMs) * USABLE_SHARE;
-  const budget = new TimeBudget(timer, usableMs);
+  const hasGrown = mayGrow && messages.size > PUSH_BATCH_SIZE_DEFAULT;
+  const budget = new CallBudget(timer, { usableMs, hasGrown });
   const expiry = new AbortController();
   const expire = (): void => expiry.abort();
   const expired = new Promise((resolve) => expiry.signal.addEventListener('abort', resolve));
@@ -186,31 +191,4 @@ function failureFields(
     `ignoring the delay ${typeof delay === 'number' ? delay : JSON.stringify(delay)} of a Nack; use a duration of up to 30 days, such as '10m'; ${RETRY_AFTER_ADVICE}`,
   );
   return fields;
-}
-
-/** Expects the next message to take as long as the slowest so far. */
-class TimeBudget {
-  readonly #nowMs: () => number;
-  readonly #endMs: number;
-  #slowestMs = 0;
-  #hasStarted = false;
-
-  constructor(timer: Timer, ms: number) {
-    this.#nowMs = () => timer.now?.() ?? 0;
-    this.#endMs = this.#nowMs() + ms;
-  }
-
-  fitsAnother(): boolean {
-    return !this.#hasStarted || this.#nowMs() + this.#slowestMs < this.#endMs;
-  }
-
-  async measure(work: () => unknown): Promise<void> {
-    const startMs = this.#nowMs();
-    this.#hasStarted = true;
-    try {
-      await work();
-    } finally {
-      this.#slowestMs = Math.max(this.#slowestMs, this.#nowMs() - startMs);
-    }
-  }
 }

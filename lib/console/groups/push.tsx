@@ -112,7 +112,7 @@ function fieldsOf({
     ),
     'Refused messages': refused?.map(refusedMessage).join(', '),
     'Next attempt': retry_at === null ? undefined : time(retry_at),
-    Format: `${info.format}, ${info.batch_size > 1 ? 'up to ' : ''}${plural(info.batch_size, 'message')} per call`,
+    Format: `${info.format}, ${batchSizeText(info.batch_size)}`,
     Concurrency: count(info.concurrency),
     Rate: rate ? `${plural(rate.calls, 'call')} per ${rate.per}` : undefined,
     Timeout: info.timeout,
@@ -183,4 +183,9 @@ function Controls({
       )}
     </>
   );
+}
+
+function batchSizeText(size: number | null): string {
+  if (size === null) return 'automatic batch size';
+  return `${size > 1 ? 'up to ' : ''}${plural(size, 'message')} per call`;
 }

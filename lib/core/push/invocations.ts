@@ -51,6 +51,14 @@ export function roomFor(own: Load, { bytes, calls, targets, streams }: Held): nu
   return Math.max(CALLS_MAX - calls, Math.ceil(CALLS_MAX / shares) - own.calls);
 }
 
+/** What the encoding of a call adds to each message, whatever its size. */
+export const ENCODED_MESSAGE_BYTES = 1_024;
+
+/** A claim that begins below half of the limit can double by its encoding, so grown calls stay within it (SPEC PU69). */
+export function hasRoomToGrow({ bytes }: Held): boolean {
+  return bytes < BYTES_MAX / 2;
+}
+
 export function isFull({ bytes, calls, streams }: Held): boolean {
   return bytes >= BYTES_MAX || calls >= CALLS_MAX || streams >= STREAMS_MAX;
 }

@@ -23,6 +23,7 @@ import {
   type OffsetRuns,
   unionOfAll,
 } from '../groups/offset-runs.ts';
+import { batchSizeOf } from './call-growth.ts';
 import { leaseMsOf, type PushTarget } from './target.ts';
 
 /** Well above the time that a claim with a quick handler stays open. */
@@ -112,7 +113,7 @@ function callsOf({ state, nowMs }: GroupView, target: PushTarget): Calls {
     ({ deadlineMs }) => nowMs - (deadlineMs - leaseMsOf(target)) >= SLOW_CALL_MS,
   );
   const callCount = (claims: readonly Claim[]): number =>
-    claims.reduce((sum, { runs }) => sum + Math.ceil(countOf(runs) / target.batchSize), 0);
+    claims.reduce((sum, { runs }) => sum + Math.ceil(countOf(runs) / batchSizeOf(target)), 0);
   return {
     target,
     slow,

@@ -5,6 +5,7 @@ import { connect } from '../../../lib/client/connect.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
 import { timerOf } from '../../support/client/client-timers.ts';
+import { handlerResult } from '../../support/push/declared-order.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { INVOKE_MS, runTicking } from './api-function.ts';
 import { sendAtRandom } from './arrivals.ts';
@@ -231,7 +232,8 @@ class ApplicationRun {
     return true;
   }
 
-  async #handlePush({ stream, chunks }) {
+  async #handlePush(call) {
+    const { stream, chunks } = call;
     await this.#stage.sleep(INVOKE_MS);
     const attempts = chunks.flatMap(({ base, count, records }) => {
       const reader = new VarintReader(records);
@@ -240,7 +242,7 @@ class ApplicationRun {
         return isDone ? [] : [{ offset: base + at, reason: 'failed' }];
       });
     });
-    return { kind: 'done', failures: (await Promise.all(attempts)).flat(), keepsKeyOrder: true };
+    return handlerResult(call, (await Promise.all(attempts)).flat());
   }
 
   async #work(name: string, queue): Promise<void> {

@@ -2,7 +2,7 @@
 
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
-import { declaredOrder } from '../../support/push/declared-order.ts';
+import { handlerResult } from '../../support/push/declared-order.ts';
 import { INVOKE_MS } from './api-function.ts';
 
 export const EVENT_BYTES = 256;
@@ -32,7 +32,8 @@ export function idOf(body: Uint8Array): number {
 }
 
 export function handlePushes(stage, handle: (message, group: string) => void): void {
-  stage.push.call = async ({ chunks, group = 'push', ordering }) => {
+  stage.push.call = async (call) => {
+    const { chunks, group = 'push' } = call;
     await stage.sleep(INVOKE_MS);
     for (const { base, count, records } of chunks) {
       const reader = new VarintReader(records);
@@ -40,6 +41,6 @@ export function handlePushes(stage, handle: (message, group: string) => void): v
         handle({ body: decodeRecord(reader).body, offset: base + at }, group);
     }
     await stage.sleep(HANDLER_MS);
-    return { kind: 'done', failures: [], ...declaredOrder(ordering) };
+    return handlerResult(call);
   };
 }

@@ -13,6 +13,7 @@ import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { DIGEST } from '../../support/batches.ts';
+import { handlerResult } from '../../support/push/declared-order.ts';
 import { sendAtRandom } from './arrivals.ts';
 import { declare, setFunction } from './push-rows.ts';
 import { createStage, type Stage } from './stage.ts';
@@ -107,7 +108,7 @@ class Traffic {
     const { queue, stream = {}, isPushed } = this.#load;
     if (queue) await declareQueue(stage.fastApi, 'x', { principal: ANYONE, settings: queue });
     else await declareStream(stage.fastApi, 'x', stream);
-    stage.push.call = (call) => this.#handle(call).then(() => ({ kind: 'done', failures: [] }));
+    stage.push.call = (call) => this.#handle(call).then(() => handlerResult(call));
     if (isPushed) await setFunction(stage, queue ? queueReference('x') : await declare(stage, 'x'));
     else if (queue) for (let at = 0; at < WORKERS; at++) void this.#work(`w${at}`);
   }

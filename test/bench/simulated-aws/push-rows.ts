@@ -10,6 +10,7 @@ import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
 import { interceptTable } from '../../simulation/scenarios/intercept.ts';
 import { batchOf } from '../../support/batches.ts';
+import { handlerResult } from '../../support/push/declared-order.ts';
 import { SITUATIONS } from '../../support/push/situations.ts';
 import { createStage, type Stage } from './stage.ts';
 
@@ -67,12 +68,12 @@ export function setFunction({ fastApi }: Stage, owner, fields = {}) {
 
 /** The target is a function in the stage's account. */
 export function handleWith(stage: Stage, handle: (bodies: string[]) => void): void {
-  stage.push.call = async ({ chunks }) => {
+  stage.push.call = async (call) => {
     await stage.sleep(CALL_MS);
     const release = stage.account.occupy('target');
     if (!release) return { kind: 'unavailable', code: 'lambda_TooManyRequestsException' };
     handle(
-      chunks.flatMap(({ count, records }) => {
+      call.chunks.flatMap(({ count, records }) => {
         const reader = new VarintReader(records);
         return Array.from({ length: count }, () =>
           Buffer.from(decodeRecord(reader).body).toString(),
@@ -81,7 +82,7 @@ export function handleWith(stage: Stage, handle: (bodies: string[]) => void): vo
     );
     await stage.sleep(HANDLER_MS);
     release();
-    return { kind: 'done', failures: [] };
+    return handlerResult(call);
   };
 }
 

@@ -60,7 +60,7 @@ describe.each(STORES)('%s', (store) => {
 
     const push = await pushed({ ...source, handler: through(() => {}) }, messages);
 
-    expect(push.calls.map(({ texts }) => texts.length)).toEqual([1, 9, 10, 10, 10, 10]);
+    expect(push.calls.map(({ texts }) => texts.length)).toEqual([1, 9, 36, 4]);
   });
 
   test('PU8: a response that starts no message is invalid', async () => {

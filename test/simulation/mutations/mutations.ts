@@ -18,6 +18,7 @@ import { FAIR_MUTATIONS } from './fair-mutations.ts';
 import { FAN_OUT_MUTATIONS } from './fan-out-mutations.ts';
 import { GENERATION_MUTATIONS } from './generation-mutations.ts';
 import { GROUP_MUTATIONS } from './group-mutations.ts';
+import { GROWTH_MUTATIONS } from './growth-mutations.ts';
 import { INCARNATION_MUTATIONS } from './incarnation-mutations.ts';
 import { JOURNAL_MUTATIONS } from './journal-mutations.ts';
 import { KEEPING_MUTATIONS } from './keeping-mutations.ts';
@@ -87,6 +88,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...TENANT_MUTATIONS,
   ...CRASH_MUTATIONS,
   ...PUSH_MUTATIONS,
+  ...GROWTH_MUTATIONS,
   ...MQTT_MUTATIONS,
   ...ELECTION_MUTATIONS,
   ...ORDER_MUTATIONS,

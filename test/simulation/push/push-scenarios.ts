@@ -122,7 +122,7 @@ const redriveDuringSeek: Work<PushStage> = async (stage) => {
   });
 };
 
-const toggle: Work<PushStage> = async (stage) => {
+export const toggle: Work<PushStage> = async (stage) => {
   const fields = { paused: stage.chance.percent(40) };
   const owner = anyOwner(stage);
   await stage.call((instance) => changeTarget(instance, owner, { principal, fields }));
@@ -193,7 +193,7 @@ function pushing({
   };
 }
 
-async function declare(instance: Instance, groups: readonly object[]) {
+export async function declare(instance: Instance, groups: readonly object[]) {
   if (groups.length === 0) {
     await declareQueue(instance, STREAM, { principal, settings: {} });
     return [queueReference(STREAM)];

@@ -25,6 +25,7 @@ import { RETURN_SCENARIOS } from '../delivery/return-scenario.ts';
 import { TENANT_SCENARIOS } from '../delivery/tenant-scenarios.ts';
 import { STORM } from '../faults.ts';
 import { MQTT_SCENARIOS } from '../mqtt/mqtt-scenarios.ts';
+import { GROWTH_SCENARIOS } from '../push/growth-scenarios.ts';
 import { PUSHED_OUTAGE_SCENARIO } from '../push/outage-scenario.ts';
 import { PUSH_SCENARIOS } from '../push/push-scenarios.ts';
 import { PUSHED_TENANTS_SCENARIO } from '../push/tenant-scenarios.ts';
@@ -269,6 +270,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...RATE_SCENARIOS,
   ...TENANT_SCENARIOS,
   ...PUSH_SCENARIOS,
+  ...GROWTH_SCENARIOS,
   PUSHED_TENANTS_SCENARIO,
   PUSHED_OUTAGE_SCENARIO,
   ...MQTT_SCENARIOS,

@@ -32,17 +32,29 @@ export function reportedResult(text: string, call: PushCall): CallResult {
   const result = reportedFailures(text, call);
   if (result.kind !== 'done') return result;
   const { keepsOrder: isBesideList = false, ...done } = result;
-  const keepsKeyOrder = call.ordering === 'key' && declaresKeyOrder(parseJson(text));
+  const response = parseJson(text);
+  const keepsKeyOrder = call.ordering === 'key' && declaresKeyOrder(response);
   const mayHaveStopped = call.ordering === 'key' && !keepsKeyOrder && isLoneFailure(done.failures);
   // Under stream order, a failure ends the call anyway. The field then asks for batches, but only at the top level.
   const keepsOrder =
     call.ordering === 'stream'
-      ? declaresOrder(parseJson(text))
-      : done.failures.length > 0 &&
-        (mayHaveStopped || isBesideList || declaresOrder(parseJson(text)));
+      ? declaresOrder(response)
+      : done.failures.length > 0 && (mayHaveStopped || isBesideList || declaresOrder(response));
   // The same call would follow at once, and without end.
   if (startsNothing(call, done.failures, keepsOrder)) return INVALID;
-  return { ...done, ...(keepsOrder && { keepsOrder }), ...(keepsKeyOrder && { keepsKeyOrder }) };
+  const maxBatchSize = declaredBatchSize(response);
+  return {
+    ...done,
+    ...(keepsOrder && { keepsOrder }),
+    ...(keepsKeyOrder && { keepsKeyOrder }),
+    ...(maxBatchSize && { maxBatchSize }),
+  };
+}
+
+/** An invalid size only keeps the calls small (SPEC PU65). */
+function declaredBatchSize(value: unknown): number | undefined {
+  const size = isFields(value) && fieldsOf(value)['maxbatchsize'];
+  return typeof size === 'number' && Number.isInteger(size) && size > 0 ? size : undefined;
 }
 
 /** How a handler for Kinesis or DynamoDB Streams reports that it has stopped (SPEC PU63). */

@@ -181,7 +181,7 @@ export const pushTarget = lazy(() =>
       function: z.string().nullable(),
       url: z.string().nullable().describe('Cut to its origin for a caller without `tag:push`.'),
       format: z.enum(PUSH_FORMATS),
-      batch_size: z.int().min(1),
+      batch_size: z.int().min(1).nullable().describe('Null unless it was set.'),
       batch_window: z.string(),
       concurrency: z.int().min(1),
       rate: z.object({ calls: z.int().min(1), per: z.string() }).nullable(),

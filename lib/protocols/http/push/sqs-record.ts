@@ -74,12 +74,18 @@ export function sqsRecord(message: Message, call: CallSource, { region, nowMs }:
 }
 
 /** What a handler needs to schedule the messages of a call. */
-export function callTerms({ ordering, isSingleActive, target }: CallSource): {
+export function callTerms({ ordering, isSingleActive, mayGrow, target }: CallSource): {
   readonly ordering: CallSource['ordering'];
   readonly single_active?: true;
+  readonly may_grow?: true;
   readonly timeout_ms: number;
 } {
-  return { ordering, ...(isSingleActive && { single_active: true }), timeout_ms: target.timeoutMs };
+  return {
+    ordering,
+    ...(isSingleActive && { single_active: true }),
+    ...(mayGrow && { may_grow: true }),
+    timeout_ms: target.timeoutMs,
+  };
 }
 
 export function delaysOf({ offset }: Message, { again }: CallSource): number | undefined {
