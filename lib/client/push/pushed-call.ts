@@ -3,11 +3,13 @@
 import { encodeUtf8 } from '../../wire/bytes.ts';
 import { asFields } from '../../wire/fields.ts';
 import { scanElements } from '../../wire/json-text.ts';
+import type { WireRecord } from '../../wire/record.ts';
+import { integer } from '../read/page.ts';
 import { invalid } from '../shared/client-error.ts';
 import type { JsonMembers } from '../shared/message.ts';
-import { membersOf, recordOf, stringOf } from '../shared/message-object.ts';
+import { decodeBase64, membersOf, recordOf, stringOf } from '../shared/message-object.ts';
 import { type Order, parseOrdering } from '../work/order.ts';
-import { type DeliveredMessage, deliveredOf, deliveryOf } from '../work/received.ts';
+import { DeliveredMessage, deliveredOf, deliveryOf } from '../work/received.ts';
 import { RawMessage } from './raw-message.ts';
 
 export interface PushedCall extends Order {
@@ -118,26 +120,40 @@ function batchCall(fields: CallFields, source: PushSource, bytes: Uint8Array): P
 }
 
 function sqsMessage(record: SqsRecord, source: PushSource): DeliveredMessage {
-  const { body, attributes, messageAttributes, varve } = record;
+  const { attributes, varve } = record;
+  const delivery = {
+    offset: integer(`${varve.offset}`, 'offset'),
+    timestamp: integer(attributes['SentTimestamp'], 'timestamp'),
+    attempt: integer(attributes['ApproximateReceiveCount'], 'attempt'),
+    delays: varve.delays,
+    partition: partitionOf(varve.stream, source),
+    sourceId: varve.source_id,
+  };
+  return new DeliveredMessage(delivery, publishedOf(record));
+}
+
+/** The message as it was published. */
+function publishedOf(record: SqsRecord): WireRecord {
+  const { body, attributes, varve } = record;
+  const { content_type: contentType, routing_key: routingKey, properties } = varve;
+  const key = attributes['MessageGroupId'];
+  return {
+    body: varve.base64 ? decodeBase64(body) : encodeUtf8(body),
+    contentType,
+    headers: encodeUtf8(headersTextOf(record)),
+    ...(key !== undefined && { key: encodeUtf8(key) }),
+    ...(routingKey !== undefined && { routingKey: encodeUtf8(routingKey) }),
+    ...(properties && { properties: encodeUtf8(JSON.stringify(properties)) }),
+  };
+}
+
+/** Joined as text, so that numbers keep their digits. */
+function headersTextOf({ messageAttributes, varve }: SqsRecord): string {
   const headers = Object.entries(messageAttributes).map(([name, { stringValue }]) => {
     const value = varve.json_headers?.includes(name) ? stringValue : JSON.stringify(stringValue);
     return `${JSON.stringify(name)}:${value}`;
   });
-  const fields = JSON.stringify({
-    offset: varve.offset,
-    timestamp: Number(attributes['SentTimestamp']),
-    attempt: Number(attributes['ApproximateReceiveCount']),
-    delays: varve.delays,
-    key: attributes['MessageGroupId'],
-    routing_key: varve.routing_key,
-    content_type: varve.content_type,
-    properties: varve.properties,
-    [varve.base64 ? 'base64' : 'text']: body,
-  });
-  // Joined as text, so that numbers in the headers keep their digits.
-  const bytes = encodeUtf8(`${fields.slice(0, -1)},"headers":{${headers.join()}}}`);
-  const partition = partitionOf(varve.stream, source);
-  return deliveredOf(bytes, membersOf(bytes, 0), { partition, sourceId: varve.source_id });
+  return `{${headers.join()}}`;
 }
 
 /** The `raw` format. Only the id and the body are signed. */
