@@ -8,6 +8,8 @@ import { SCOPED_ROLE, scopedApiFor, scopedRole } from '../../lib/cli/qualify/sco
 import { runTrial } from '../../lib/cli/qualify/trial.ts';
 import { ALARM, ASSIST, notTried } from '../../lib/cli/qualify/trials.ts';
 import { Target } from '../../lib/cli/smoke/target.ts';
+import { createApi } from '../support/api.ts';
+import { fetchOf } from '../support/client/client-api.ts';
 import { denied, ENDPOINT, fakeStage, xml } from './fake-account.ts';
 
 /** Runs the trial on an account whose every response is this one. */
@@ -64,6 +66,30 @@ test("cold starts come from Lambda's report lines", async () => {
     { figure: expect.stringContaining('first request'), measured: 3.1, samples: 3 },
     { figure: expect.stringContaining('later requests'), measured: 1.5, samples: 1 },
     { figure: 'cold start of assist, median ms', measured: 181, samples: 3 },
+  ]);
+});
+
+test('DR23: a transfer counts the time outside the function', async () => {
+  const api = createApi();
+  onTestFinished(api.close);
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const target = new Target({ url: 'http://127.0.0.1:4600' }, 'qualify', async (url, init) => {
+    const response = await fetchOf(api)(url, init);
+    response.headers.set('server-timing', 'total;dur=300');
+    nowMs += 300 + (init.method === 'POST' ? 400 : 100);
+    return response;
+  });
+  const figures = [];
+  const subject = { target, signal: new AbortController().signal };
+
+  expect(await runTrial(measurements(figures).transfers, subject)).toMatchObject({
+    status: 'passed',
+  });
+  expect(figures).toMatchObject([
+    { figure: 'in from this machine, median MiB/s', measured: 10, samples: 7 },
+    { figure: 'out to this machine, median MiB/s', measured: 40, samples: 7 },
   ]);
 });
 

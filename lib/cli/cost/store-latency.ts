@@ -20,6 +20,9 @@ export const STORE_LATENCY = {
 /** An asynchronous invocation is accepted after `callMs`, and starts `startMs` later. A synchronous one starts after `handlerMs`. */
 export const INVOKE_LATENCY = { callMs: 30, startMs: 100, handlerMs: 20 } as const;
 
+/** The bandwidth of a function, and of a client in its region. */
+export const LINK_BYTES_PER_MS = 75_000;
+
 /** Standard deviations between the median and the 99th percentile. */
 const Z_99 = 2.326_347_874;
 

@@ -1,10 +1,11 @@
-/** Measures a stage. Times are taken inside AWS, so they exclude the network of the machine that asks. */
+/** Measures a stage. Latencies are taken inside AWS, so they exclude the network of the machine that asks. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { REQUIRED_FUNCTIONS } from '../../deploy/stage/stage.ts';
 import { CPU_MS, computingMs, elapsedMs, initMs } from '../cost/function-cpu.ts';
 import { OPERATION_UNITS, PUBLISHES_PER_SPILL } from '../cost/operation-units.ts';
 import { INVOKE_LATENCY, type Latency, meanMs, STORE_LATENCY } from '../cost/store-latency.ts';
 import { type Page, publish, Skipped } from '../smoke/checks.ts';
+import { ASSUMED_MIB_PER_SECOND, serverMs, transferBatch } from './transfers.ts';
 import { echoes, pushToEcho, type Trial, type TrialContext, until } from './trial.ts';
 
 export interface Figure {
@@ -39,9 +40,7 @@ async function timedPublish({ target, stream }: TrialContext): Promise<number> {
   const request = { headers: { 'content-type': 'text/plain' }, body: 'x'.repeat(256) };
   const response = await target.request(`POST ${stream}/messages`, request);
   await response.arrayBuffer();
-  const [, ms] = /total;dur=([\d.]+)/.exec(response.headers.get('server-timing') ?? '') ?? [];
-  if (ms === undefined) throw new Error('the response has no Server-Timing header');
-  return Number(ms);
+  return serverMs(response);
 }
 
 /** Each instance has its own counters, and Lambda chooses the one that answers a scrape. */
@@ -98,6 +97,19 @@ async function publishing(context: TrialContext): Promise<Figure[]> {
       [units / puts, units && puts],
       each.writeUnits + spill.writeUnits / PUBLISHES_PER_SPILL,
     ),
+  ];
+}
+
+async function transfers(context: TrialContext): Promise<Figure[]> {
+  const [inward, outward]: [number[], number[]] = [[], []];
+  for (let round = 0; round < ROUNDS; round++) {
+    const speeds = await transferBatch(context, round);
+    inward.push(speeds.inward);
+    outward.push(speeds.outward);
+  }
+  return [
+    figureOf('in from this machine, median MiB/s', median(inward), ASSUMED_MIB_PER_SECOND),
+    figureOf('out to this machine, median MiB/s', median(outward), ASSUMED_MIB_PER_SECOND),
   ];
 }
 
@@ -176,5 +188,6 @@ export function measurements(figures: Figure[]) {
     reading: trial('timed reads', reading),
     wakeUps: trial('push from sleep', wakeUps),
     coldStarts: trial('cold starts', coldStarts),
+    transfers: trial('timed transfers', transfers),
   };
 }

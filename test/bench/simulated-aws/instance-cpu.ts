@@ -1,6 +1,7 @@
 /** The CPU time that a function instance spends on each store call, mostly in the SDK and Node's HTTP client. */
 import process from 'node:process';
 import { CPU_MS, elapsedMs } from '../../../lib/cli/cost/function-cpu.ts';
+import { LINK_BYTES_PER_MS } from '../../../lib/cli/cost/store-latency.ts';
 import { decodeBulkIndex } from '../../../lib/stores/format/delayed-object.ts';
 
 export const CALL_MS = Number(process.env['VARVE_CALL_MS'] ?? CPU_MS.storeCall);
@@ -10,7 +11,7 @@ const INDEX_ENTRY_MS = 0.001;
 /** The keys of one BatchWriteItem. */
 const DELETED_KEYS_MAX = 25;
 /** A function's bandwidth. */
-export const BYTES_PER_MS = 75_000;
+export const BYTES_PER_MS = LINK_BYTES_PER_MS;
 
 /** A resource that serves one user at a time. The result waits until it has served this one for `ms`. */
 export function createQueue({ clock, sleep }): (ms: number) => Promise<void> {
