@@ -71,6 +71,12 @@ export interface BlockRange extends ChunkRange {
   readonly onSelected?: (end: Offset) => void;
 }
 
+/** What follows a page. `from` is the end of that page. */
+export interface FollowingRange extends BlockRange {
+  /** The average logical size of the page's messages, unless it was a page of blocks. */
+  readonly messageBytes?: number;
+}
+
 /** A packed block in its stored form (wire/block). Offsets [base, base + count). */
 export interface StoredBlock {
   readonly base: number;
@@ -196,7 +202,7 @@ export interface LogStore extends TailWrites {
    * Where the pages from `from` on should end, in ascending order (SPEC LR23). `end` does not limit them. Only a store
    * that serves concurrent pages faster has this.
    */
-  pageEnds?(range: BlockRange): Promise<readonly number[]>;
+  pageEnds?(range: FollowingRange): Promise<readonly number[]>;
 
   /**
    * Returns an offset up to which the messages certainly fit in `bytesMax`, without reading them. A store may always

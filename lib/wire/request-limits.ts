@@ -21,7 +21,13 @@ export const IDEMPOTENCY_KEY_BYTES_MAX = 255;
 /** Messages of one request that have their own idempotency key. */
 export const KEYS_PER_REQUEST_MAX = 100;
 
+export const READ_LIMIT_DEFAULT = 1_000;
+
 export const READ_LIMIT_MAX = 10_000;
+
+export const READ_BYTES_DEFAULT = 1 * MIB;
+
+export const READ_BYTES_MAX = 4 * MIB;
 
 /** The pages that one reader requests at once (SPEC LR23). */
 export const PAGES_AHEAD_MAX = 8;

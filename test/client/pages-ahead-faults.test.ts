@@ -120,7 +120,8 @@ async function startService({ seed, pushInvocations, faults }) {
     const has = (kind: string) => due.some((one) => one.kind === kind);
     if (has('cut')) throw new TypeError('fetch failed');
     if (has('429') || has('503')) return new Response('', { status: has('429') ? 429 : 503 });
-    const sentUrl = has('short page') ? `${url}&max_bytes=200000` : url;
+    const sentUrl = new URL(url);
+    if (has('short page')) sentUrl.searchParams.set('max_bytes', '200000');
     const response = await fetchOf(apis[current()])(sentUrl, init);
     const wrong = due.find(({ kind }) => kind === 'wrong offer');
     if (wrong) response.headers.set('varve-ahead', wrong.ends.slice(0, pushInvocations).join(','));

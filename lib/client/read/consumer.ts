@@ -18,6 +18,7 @@ import { brief, lasting, type Retrying, retried } from '../transport/retry.ts';
 import { streamPath, type Transport } from '../transport/transport.ts';
 import { parseMs } from '../work/work-stop.ts';
 import { ackQuery } from './ack-query.ts';
+import { ConsumerPageSize } from './consumer-page-size.ts';
 import { sendWithCursors } from './cursors.ts';
 import { type ReadFilterOptions, sourceHeader } from './filter.ts';
 import { cursorOf, integer, loadPage, type Page, type PageQuery } from './page.ts';
@@ -42,7 +43,10 @@ export interface ConsumerOptions {
 export interface ConsumeOptions
   extends ReadFilterOptions,
     Pick<StartOptions, 'onGap' | 'onFuture' | 'pageBytes' | 'signal' | 'fromDefault'> {
-  /** Maximum messages per page. */
+  /**
+   * Maximum messages per page. Without this and `pageBytes`, a page has up to 1,000, or as many up to 10,000 as the
+   * loop finishes in a second.
+   */
   readonly pageMessages?: number;
   /** Commits and ends at the tail: immediately with `true`, or once no message has arrived for this long. */
   readonly stopWhenIdle?: boolean | Duration;
@@ -66,6 +70,12 @@ export interface ConsumerTools {
   readonly load: LoadPage;
   readonly readers?: RunningReaders;
   readonly signal: AbortSignal;
+}
+
+interface NextRequest {
+  readonly poller: Poller;
+  readonly leftMs: number;
+  readonly bounds?: Partial<PageQuery>;
 }
 
 export class Consumer {
@@ -155,6 +165,7 @@ export class Consumer {
     options: ConsumeOptions & ReportsGeneration & { readonly signal: AbortSignal },
   ): AsyncGenerator<Page, void, void> {
     const poller = new Poller(this.#tools.polling);
+    const pageSize = new ConsumerPageSize(options);
     const { signal } = options;
     const idleMs = idleMsOf(options);
     let busyAtMs = this.#nowMs();
@@ -162,7 +173,9 @@ export class Consumer {
     if (page?.hasStartPastEnd) this.#tools.warn?.(storedEndWarning(this.#options.name, page.next));
     let sourceId: string | undefined;
     while (page !== undefined) {
+      const deliveredAtMs = this.#nowMs();
       const isFinished = yield* this.#deliver(page, options);
+      const bounds = pageSize.after(page, this.#nowMs() - deliveredAtMs);
       // A response without the source's header counts as no change.
       sourceId = page.sourceId ?? sourceId;
       const current: Page = { ...page, sourceId };
@@ -170,7 +183,7 @@ export class Consumer {
       const leftMs = Math.max(busyAtMs + idleMs - this.#nowMs(), 0);
       const isIdle = current.isUpToDate && leftMs === 0 && !signal.aborted;
       if (isIdle) return await this.#commit(current, options);
-      page = await this.#next(options, { poller, leftMs }, current);
+      page = await this.#next(options, { poller, leftMs, bounds }, current);
       if (page === undefined && isFinished) await this.#commit(current, options);
     }
   }
@@ -227,7 +240,7 @@ export class Consumer {
   /** Waits for about `leftMs` at most. Undefined after an abort. */
   async #next(
     options: ConsumeOptions & { readonly signal: AbortSignal },
-    { poller, leftMs }: { readonly poller: Poller; readonly leftMs: number },
+    { poller, leftMs, bounds }: NextRequest,
     before: Page | undefined,
   ): Promise<Page | undefined> {
     const { signal } = options;
@@ -240,7 +253,7 @@ export class Consumer {
       if (before.count !== 0) poller.reset();
       else if (before.isUpToDate) await poller.sleep(signal, leftMs);
       const waitSeconds = poller.waitSeconds(Math.min(Math.ceil(leftMs / 1_000), WAIT_SECONDS_MAX));
-      const query = { ...this.#query(options, before), waitSeconds };
+      const query = { ...this.#query(options, before), ...bounds, waitSeconds };
       const { transport, retrying } = this.#tools;
       return await retried(lasting(retrying, signal), signal, () =>
         loadPage(transport, query, signal),

@@ -3,7 +3,7 @@
  * proxies. Reconnects after the last message yielded.
  */
 
-import { READ_LIMIT_MAX } from '../../wire/request-limits.ts';
+import { READ_BYTES_DEFAULT } from '../../wire/request-limits.ts';
 import { badAnswer, ClientError } from '../shared/client-error.ts';
 import type { Message } from '../shared/message.ts';
 import { FOREIGN_ANSWER } from '../transport/problem.ts';
@@ -79,35 +79,41 @@ async function* catchUp(follower: Follower): AsyncGenerator<Message, void, void>
   }
 }
 
+/** Each round reads up to the tail, so a follower that has fallen behind catches up as it did at its start. */
 async function* poll(follower: Follower): AsyncGenerator<Message, void, void> {
   const { tools, options, cursor } = follower;
+  const load = loadPage.bind(undefined, tools.transport);
   const poller = new Poller(tools.polling);
   for (;;) {
-    const query = {
-      ...pageQuery(options, cursor),
-      limit: READ_LIMIT_MAX,
-      waitSeconds: poller.waitSeconds(),
-    };
-    const page = await loadPage(tools.transport, query, options.signal);
-    if (page.gap !== undefined) options.onGap?.(page.gap);
-    follower.failures = 0;
-    yield* pageMessages(follower, page);
-    if (page.count > 0) poller.reset();
-    if (page.isUpToDate) await poller.sleep(options.signal);
+    const waitSeconds = poller.waitSeconds();
+    // A short poll collects all that has arrived during the sleep, while a long one ends at the first message.
+    const reader = { ...options, firstRequest: { waitSeconds, isLarge: waitSeconds === 0 } };
+    let bytes = 0;
+    for await (const page of readPages(load, reader, { ...cursor })) {
+      follower.failures = 0;
+      bytes += yield* pageMessages(follower, page);
+      if (page.count > 0) poller.reset();
+    }
+    // A sleep only saves requests for pages that would be short.
+    if (bytes < READ_BYTES_DEFAULT) await poller.sleep(options.signal);
   }
 }
 
-function* pageMessages(follower: Follower, page: Page): Generator<Message, void, void> {
+/** Returns the bytes of their bodies. */
+function* pageMessages(follower: Follower, page: Page): Generator<Message, number, void> {
   const { cursor } = follower;
+  let bytes = 0;
   cursor.streamId = page.streamId;
   noteHistory(follower, { ...cursorOf(page), sourceId: page.sourceId });
   cursor.from = page.start;
   for (const message of page.messages) {
     cursor.from = message.offset + 1;
     follower.failures = 0;
+    bytes += message.body.length;
     yield message;
   }
   cursor.from = page.next;
+  return bytes;
 }
 
 /** A response without the source's header counts as no change. */

@@ -15,6 +15,7 @@ import { headerWarnings, type Warn, warnOnce } from '../shared/options.ts';
 import type { Transport, WholeAnswer } from '../transport/transport.ts';
 import { sendWithCursors } from './cursors.ts';
 import { isFiltering, type ReadFilterOptions, readRequest } from './filter.ts';
+import { requestLarge } from './large-pages.ts';
 
 /** Requested messages that are no longer retained (SPEC O5, O16). */
 export interface Gap {
@@ -65,6 +66,8 @@ export interface PageQuery extends ReadFilterOptions {
   readonly onFuture: 'clamp' | 'error';
   readonly limit?: number | undefined;
   readonly bytesMax?: number | undefined;
+  /** Without `bytesMax`, asks for the largest page that the client can take. */
+  readonly isLarge?: boolean | undefined;
   readonly until?: number | string | undefined;
   readonly before?: number | undefined;
   /** Instead of `limit`: asks for the end of the range. */
@@ -90,8 +93,12 @@ export async function loadPage(
   query: PageQuery,
   signal: AbortSignal,
 ): Promise<Page> {
-  const request = (asked: PageQuery): Promise<Page> =>
+  const send = (asked: PageQuery): Promise<Page> =>
     sendWithCursors(asked, (sent) => requestPage(transport, sent, signal));
+  const request = (asked: PageQuery): Promise<Page> =>
+    asked.isLarge && asked.bytesMax === undefined
+      ? requestLarge(transport, (bytesMax) => send({ ...asked, bytesMax }))
+      : send(asked);
   try {
     return await request(query);
   } catch (error) {

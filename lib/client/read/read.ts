@@ -47,8 +47,8 @@ export interface StartOptions extends ReadFilterOptions {
   /** Fails with `stream_recreated` unless the stream has this id. */
   readonly ifStreamId?: string;
   /**
-   * Page size, 4 MiB at most. With it, two pages are in memory at a time. The default is 1 MiB, or 4 MiB that arrive
-   * compressed; on AWS, up to eight of those are then requested ahead, and stay compressed until they are read.
+   * Page size, 4 MiB at most. With it, two pages are in memory at a time. By default, a reader that is behind gets
+   * pages of up to 4 MiB, and on AWS requests up to eight smaller or compressed ones at once.
    */
   readonly pageBytes?: number;
   readonly signal?: AbortSignal;
@@ -76,6 +76,10 @@ interface ReportsWarnings {
 interface ReadsAhead {
   /** Without it, only the next page is prefetched. */
   readonly aheadTools?: AheadTools;
+}
+
+interface Polls {
+  readonly firstRequest?: Pick<PageQuery, 'waitSeconds' | 'isLarge'>;
 }
 
 export type LoadPage = (query: PageQuery, signal: AbortSignal) => Promise<Page>;
@@ -175,7 +179,7 @@ export async function loadTracked(
 
 export async function* readPages(
   load: LoadPage,
-  options: ReadOptions & ReportsGeneration & ReadsAhead & { readonly signal: AbortSignal },
+  options: ReadOptions & ReportsGeneration & ReadsAhead & Polls & { readonly signal: AbortSignal },
   cursor: ReadCursor = startOf(options),
 ): AsyncGenerator<Page, void, void> {
   const abort = linkAbort(options.signal);
@@ -184,7 +188,11 @@ export async function* readPages(
   let reached: Cursor | undefined;
   const ahead = pagesAheadOf(load, options, abort.signal);
   const loadAt = (place: ReadCursor, previous?: Page) => {
-    const query = { ...pageQuery(options, place), limit: Math.min(left, READ_LIMIT_MAX) };
+    const query = {
+      ...pageQuery(options, place),
+      limit: Math.min(left, READ_LIMIT_MAX),
+      ...(previous ? { isLarge: true } : options.firstRequest),
+    };
     if (ahead && previous) return ahead.after(previous, query, left);
     return query.track ? loadTracked(load, query, abort.signal) : load(query, abort.signal);
   };

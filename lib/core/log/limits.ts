@@ -48,7 +48,7 @@ export const READ_LIMIT_MAX = 10_000;
 /** The pages that one reader requests at once (SPEC LR23). */
 export const PAGES_AHEAD_MAX = 8;
 
-/** Half a second at 2 MB/s, the rate limit on long streamed responses. */
+/** Arrives in time on a slow link, and suits a reader with little memory. */
 export const READ_BYTES_DEFAULT = 1 * MIB;
 
 /** Fits a 6 MB buffered response as base64 in JSON. */

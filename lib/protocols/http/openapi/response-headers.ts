@@ -70,7 +70,7 @@ export function describeHeaders(schemas: JsonSchemas): { readonly [name: string]
     },
     'Varve-Ahead': {
       description:
-        'For a page of compressed blocks on AWS: the offsets at which the following pages should end, separated by commas. A reader may request that many pages at once, each with `from` and `limit`.',
+        'On AWS, for a reader that accepts compressed blocks, and gets some or has a `max_bytes` above 1 MiB: the offsets at which the following pages should end, separated by commas. A reader may request that many pages at once, each with `from` and `limit`.',
       required: false,
       schema: { type: 'string', pattern: '^[0-9]+(,[0-9]+)*$' },
     },

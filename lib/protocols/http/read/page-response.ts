@@ -238,7 +238,9 @@ export function immutablePage(
   const from = given?.offset ?? parameters.from;
   const isOpenEnded = wait !== undefined || until !== undefined || follow === true;
   const isPlain = !isOpenEnded && consumer === undefined;
-  const isCacheable = raw.method !== 'POST' && isPlain && isExactOffset(from, page);
+  // An immutable cursor has the time of the page's end, at which the offered offsets did not exist yet.
+  const hasOffer = Boolean(page.ahead?.length);
+  const isCacheable = raw.method !== 'POST' && isPlain && !hasOffer && isExactOffset(from, page);
   const timeMs = endTimeMs(page);
   const isComplete = (page.ended === 'limit' || page.ended === 'bytes') && timeMs !== undefined;
   if (!isCacheable || !isComplete || page.gap !== undefined || page.next > page.sealedEnd) {

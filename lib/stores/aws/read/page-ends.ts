@@ -1,10 +1,10 @@
 /**
- * Suggests where the next pages of packed history should end, so that a client can request them at once (SPEC LR23).
+ * Suggests where the next pages should end, so that a client can request them at once (SPEC LR23, LR52).
  * Any offsets are safe: a wrong one only costs the client another request.
  */
 
 import { PAGES_AHEAD_MAX, READ_LIMIT_MAX } from '../../../core/log/limits.ts';
-import type { BlockRange } from '../../../ports/log-store.ts';
+import type { BlockRange, FollowingRange } from '../../../ports/log-store.ts';
 import { StoreError } from '../../../ports/store-error.ts';
 import { publicBlocks, RUN_BYTES_MIN } from '../../format/segments/public-blocks.ts';
 import type { SegmentIndex } from '../../format/segments/segment-index.ts';
@@ -17,6 +17,8 @@ import { tailFor } from './read-chunks.ts';
 const STORED_BYTES_MAX = 16 * 1024 * 1024;
 /** Usually that of the page just read, which is cached, and one more. */
 const INDEXES_MAX = 2;
+/** Of `bytesMax`, so that a page still reaches its end if the messages get larger. */
+const ESTIMATED_SHARE = 0.75;
 
 interface PlannedPage {
   readonly end: number;
@@ -29,13 +31,16 @@ interface SizedPiece {
   readonly estimatedBytes: number;
 }
 
-export async function pageEnds(context: AwsContext, range: BlockRange): Promise<readonly number[]> {
+export async function pageEnds(
+  context: AwsContext,
+  range: FollowingRange,
+): Promise<readonly number[]> {
   // Each page takes an instance, as a push invocation does, so the same setting protects a small concurrency quota.
   const pagesMax = Math.min(context.runners.invocationsMax, PAGES_AHEAD_MAX);
   const ends: number[] = [];
   let storedBytes = 0;
   try {
-    for await (const page of plannedPages(context, range)) {
+    for await (const page of followingPages(context, range)) {
       storedBytes += page.storedBytes;
       if (storedBytes > STORED_BYTES_MAX) break;
       ends.push(page.end);
@@ -46,6 +51,36 @@ export async function pageEnds(context: AwsContext, range: BlockRange): Promise<
     if (!(error instanceof StoreError)) throw error;
   }
   return ends;
+}
+
+async function* followingPages(
+  context: AwsContext,
+  range: FollowingRange,
+): AsyncGenerator<PlannedPage, void, void> {
+  const { messageBytes } = range;
+  if (messageBytes === undefined) return yield* plannedPages(context, range);
+  // Estimated ends would cut through blocks. The next page of blocks has its own offer.
+  if (await startsInBlocks(context, range)) return;
+  yield* estimatedPages(range, messageBytes);
+}
+
+async function startsInBlocks(context: AwsContext, range: BlockRange): Promise<boolean> {
+  const { value } = await piecesFrom(context, range).next();
+  return value !== undefined && value.estimatedBytes >= RUN_BYTES_MIN;
+}
+
+/**
+ * Assumes that the following messages are as large as the last ones. The ends are multiples of a power of two, so that
+ * successive offers agree. They continue past the tail.
+ */
+function* estimatedPages(
+  { from, bytesMax }: BlockRange,
+  messageBytes: number,
+): Generator<PlannedPage, void, void> {
+  const fitting = Math.min((bytesMax * ESTIMATED_SHARE) / messageBytes, READ_LIMIT_MAX);
+  const count = 2 ** Math.max(Math.floor(Math.log2(fitting)), 0);
+  for (let end = count * (Math.round(from / count) + 1); ; end += count)
+    yield { end, storedBytes: count * messageBytes };
 }
 
 async function* plannedPages(
