@@ -490,6 +490,6 @@ test('why is nothing pushed: the state and last error of a target, with pause an
   await expect.poll(async () => (await group.info()).committed).toBe(3);
 
   await page.goto(`${url}/#/queues/emails`);
-  await textOf(card).toMatch(/paused.*up to 10 messages per call/s);
+  await textOf(card).toMatch(/paused.*automatic batch size/s);
   await audit(page, 'push-queue');
 });
