@@ -165,14 +165,14 @@ describe.each(STORES)('%s', (store) => {
   });
 
   test('PU69: the grown calls of many targets stay within the limit of their process', async () => {
-    const push = await backlog(8_000);
+    const push = await backlog(10_000);
     const open = new Set();
     let messagesMax = 0;
     push.handler = async (call, signal) => {
       open.add(call);
       const messages = open.values().reduce((sum, { offsets }) => sum + offsets.length, 0);
       messagesMax = Math.max(messagesMax, messages);
-      const hangs = call.offsets.length > 400;
+      const hangs = call.offsets.length > 300;
       const result = await push.after(hangs ? 20_000 : 50, hangs ? BUSY : TAKES_MORE, signal);
       open.delete(call);
       return result;
@@ -184,6 +184,12 @@ describe.each(STORES)('%s', (store) => {
       await push.pass(500);
     }
 
+    const largestOf = (group: string) =>
+      Math.max(
+        ...push.calls.filter((call) => call.group === group).map(({ offsets }) => offsets.length),
+      );
+    expect(largestOf('g0')).toBeGreaterThan(100);
+    expect(largestOf('g15')).toBe(10);
     // At 1 KiB each, the limit of 64 MiB has room for 65,536.
     expect(messagesMax).toSatisfy((messages) => messages > 16 * 100 && messages <= 65_536);
   });
