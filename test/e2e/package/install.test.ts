@@ -15,6 +15,7 @@ import { ROOT } from '../../../scripts/local/tools.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { fullTest } from '../../support/full-test.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { followAnalyticsGuide } from './analytics-example.ts';
 import { testArchives } from './archives.ts';
 import { deployAuditExample, followAuditGuide } from './audit-example.ts';
 import { checkKilledCopy } from './killed-copy.ts';
@@ -149,6 +150,12 @@ describe('from a tarball', () => {
     const { url } = await serve('tarball');
     await followAuditGuide({ at, sh, url });
   });
+
+  test(
+    'IN71 IN72: examples/analytics works as its guide says, with its producers and DuckDB',
+    { timeout: 20 * 60_000 },
+    () => followAnalyticsGuide({ at, sh, env }),
+  );
 
   test('DV1 S24 S25: examples/ledger works as its guide says', () =>
     followLedgerExample({ at, sh, env }));
