@@ -45,16 +45,52 @@ describe.each(STORES)('in %s', (store) => {
 
     expect((await declare({ lease: '5s' })).status).toBe(200);
     expect(await shown(api)).toMatchObject({ settings: { max_in_flight: 1_000 } });
+  });
 
-    // A limit that the group does not have is never accepted in silence.
-    for (const [stored, declared] of [
-      [999, undefined],
-      [null, 1_000],
-    ]) {
-      await api.call(`PATCH ${GROUP}`, { body: { max_in_flight: stored } });
-      const answer = await declare({ lease: '5s', max_in_flight: declared });
-      expect(told(answer)).toMatchObject({ status: 409, field: 'max_in_flight' });
-    }
+  test.for([
+    [999, undefined],
+    [null, 999],
+    [10_000, 1_000],
+    [1_000, 10_000],
+  ])('S51: a stored max_in_flight of %s differs from %s', async ([stored, declared], { api }) => {
+    await createStream(api);
+    await declareGroup(api, { max_in_flight: stored });
+
+    const answer = await api.call(`PUT ${GROUP}`, {
+      body: { lease: '30s', max_in_flight: declared },
+    });
+
+    expect(told(answer)).toMatchObject({ status: 409, field: 'max_in_flight' });
+  });
+
+  test('S53: a declaration of 1,000 matches an unset max_in_flight, and sets it', async ({
+    api,
+  }) => {
+    await createStream(api);
+    await publish(api, numbered(1_001));
+    await declareGroup(api, { lease: '5s' });
+    const declare = (body: object) => api.call(`PUT ${GROUP}`, { body });
+
+    const other = await declare({ lease: '5s', max_in_flight: 1_000, max_attempts: 9 });
+    expect(told(other)).toMatchObject({ status: 409, field: 'max_attempts' });
+    expect(await shown(api)).toMatchObject({ settings: { max_in_flight: null } });
+
+    const answer = await declare({ lease: '5s', max_in_flight: 1_000 });
+    expect([answer.status, answer.json().settings.max_in_flight]).toEqual([200, 1_000]);
+    expect((await receive(api, { max: 2_000 })).messages).toHaveLength(1_000);
+    expect((await declare({ lease: '5s' })).status).toBe(200);
+  });
+
+  test.for([
+    [null, 10_000],
+    [10_000, null],
+  ])('S54: a stored max_in_flight of %s matches %s', async ([stored, declared], { api }) => {
+    await createStream(api);
+    await declareGroup(api, { max_in_flight: stored });
+
+    const answer = await api.call(`PUT ${GROUP}`, { body: { max_in_flight: declared } });
+
+    expect([answer.status, answer.json().settings.max_in_flight]).toEqual([200, stored]);
   });
 
   test('S52: an import without max_in_flight unsets a stored 1,000', async ({ api }) => {
