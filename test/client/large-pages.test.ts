@@ -182,6 +182,23 @@ test('LR54: a loop that turns slow returns to the default size', async () => {
   expect(counts).toEqual([1_000, 4_000, ...Array(13).fill(1_000)]);
 });
 
+test('LR54: a short page does not shorten the pages of a loop whose time is per page', async () => {
+  let nowMs = 0;
+  const rig = await start({
+    api: createApi(),
+    timer: { ...createManualTimer(), now: () => nowMs },
+  });
+  await rig.admin.publish([{ body: new Uint8Array(MIB / 2) }, { body: new Uint8Array(MIB - 2) }]);
+  await rig.admin.publish(Array(20).fill({ text: 'a' }));
+  const counts = [];
+  for await (const { count } of rig.stream.consume({ name: 'c', stopWhenIdle: true })) {
+    nowMs += 600;
+    counts.push(count);
+  }
+
+  expect(counts).toEqual([1, 3, 5, 13]);
+});
+
 test('LR54: a set size and a small function keep their pages', async () => {
   const instantly = () => 0;
   expect(await consumed(small, instantly, { pageMessages: 2_000 })).toEqual(Array(9).fill(2_000));

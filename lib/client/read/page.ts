@@ -86,6 +86,7 @@ export interface PageQuery extends ReadFilterOptions {
 const OFFER_PATTERN = /^[0-9]{1,15}(?:, ?[0-9]{1,15})*$/;
 /** Kept beside the pages, because callers get those. */
 const offers = new WeakMap<Page, readonly number[]>();
+const responseBytes = new WeakMap<Page, number>();
 const previousOffsets = new WeakMap<Page, number>();
 
 export async function loadPage(
@@ -131,6 +132,7 @@ async function requestPage(
   });
   reportReadWarnings(response.headers, query);
   const page = decodePage(response, query);
+  responseBytes.set(page, response.bytes.length);
   const offer = response.headers.get('varve-ahead') ?? '';
   if (OFFER_PATTERN.test(offer)) offers.set(page, offer.split(',').map(Number));
   const previous = response.headers.get('varve-previous');
@@ -145,6 +147,11 @@ export function cursorOf({ cursor, next, sourceId, streamId }: Page): Cursor {
 /** Where the search for the newest messages continues, unless this page has ended it (SPEC O25). */
 export function previousOffset(page: Page): number | undefined {
   return previousOffsets.get(page);
+}
+
+/** The size of the page as it was sent. */
+export function sentBytes(page: Page): number {
+  return responseBytes.get(page) ?? 0;
 }
 
 /** Where the service suggests to end the pages after this one (SPEC LR23). */
