@@ -1,15 +1,17 @@
 /** Events of 256 B arrive at random while consumers handle them. A lost, repeated or reordered event fails the run. */
 
 import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { hashPartition } from '../../../lib/core/super-streams/partition-router.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { publishToSuperStream } from '../../../lib/services/super-streams/publish-to-super-stream.ts';
 import { DIGEST } from '../../support/batches.ts';
 import { percentiles } from '../load.ts';
 import { runTicking } from './api-function.ts';
 import { sendAtRandom } from './arrivals.ts';
 import { createLiveStage, withServers } from './live-stage.ts';
-import { eventRecord, handlePushes, idOf, KEYS } from './numbered-events.ts';
+import { eventRecord, handlePushes, idOf, KEYS, keyText } from './numbered-events.ts';
 
 const NAME = 'events';
 const DRAIN_MS_MAX = 600_000;
@@ -42,6 +44,8 @@ export interface LiveLoad {
   readonly settlingMs?: number;
   readonly isQueue?: boolean;
   readonly partitions?: number;
+  /** The super stream divides each publish by its keys. Otherwise a publish goes to one partition. */
+  readonly isDivided?: boolean;
   /** Events that are stored before the consumers start. The table then gets `readUnits`. */
   readonly backlog?: number;
   readonly readUnits?: number;
@@ -91,6 +95,7 @@ class LiveRun {
     const period = { fromMs: startMs + WARM_UP_MS, endMs: startMs + 1_000 * seconds };
     return {
       'refused publishes': results.length - acks.length,
+      'publishes/s': acks.length / seconds,
       'ack p50 ms': p50Ms,
       'ack p99 ms': p99Ms,
       'dollars/million': (1e6 * (stage.dollars() - dollarsBefore)) / stored.length,
@@ -132,6 +137,14 @@ class LiveRun {
     return this.#load.partitions ? client.superStream(NAME) : client.stream(NAME);
   }
 
+  /** The stream, or each partition. */
+  #streams() {
+    const { partitions } = this.#load;
+    if (!partitions) return [this.#source()];
+    const client = this.#stage.client();
+    return Array.from({ length: partitions }, (_, number) => client.stream(`${NAME}-${number}`));
+  }
+
   async #start(name: string, { kind, ordering, options, workers = 1 }: Consumer) {
     const { isQueue } = this.#load;
     const { signal } = this.#stop;
@@ -140,7 +153,8 @@ class LiveRun {
     const handle = ({ body, offset }) => this.#handle(name, body, offset);
     const fail = (error) => this.#faults.push(error);
     if (kind === 'follow') {
-      Array.fromAsync(this.#source().follow({ from: 0, signal }), handle).catch(fail);
+      for (const stream of this.#streams())
+        Array.fromAsync(stream.follow({ from: 0, signal }), handle).catch(fail);
       return;
     }
     const group = () => (isQueue ? this.#source() : this.#source().group(name));
@@ -167,15 +181,17 @@ class LiveRun {
   }
 
   async #publish(random: () => number, hasIdempotencyKeys = false) {
-    const { batch = 1, idempotencyKeys = 1, partitions, isQueue } = this.#load;
+    const { batch = 1, idempotencyKeys = 1, partitions, isDivided, isQueue } = this.#load;
     const below = (end: number) => Math.floor(random() * end);
     const stream = partitions ? `${NAME}-${below(partitions)}` : NAME;
     const sentMs = this.#stage.clock.elapsedMs();
     const first = this.#events.length;
-    const events = Array.from({ length: batch }, (_, at) => ({
+    const events = Array.from({ length: batch }, () => below(KEYS)).map((key, at) => ({
       id: first + at,
-      stream,
-      key: below(KEYS),
+      stream: isDivided
+        ? `${NAME}-${hashPartition(Buffer.from(keyText(key)), partitions)}`
+        : stream,
+      key,
       sentMs,
       isStored: false,
     }));
@@ -189,11 +205,12 @@ class LiveRun {
       batch: encodeBatch(records, true),
       ...(hasIdempotencyKeys && { idempotency }),
     };
-    const ms = await this.#stage.request((api) =>
-      isQueue
+    const ms = await this.#stage.request((api) => {
+      if (isDivided) return publishToSuperStream(api, { ...request, superStream: NAME });
+      return isQueue
         ? publishToQueue(api, { ...request, queue: stream, principal: ANYONE })
-        : publishMessages(api, { ...request, stream }),
-    );
+        : publishMessages(api, { ...request, stream });
+    });
     for (const event of events) event.isStored = ms !== undefined;
     return ms;
   }
