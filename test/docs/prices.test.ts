@@ -65,8 +65,12 @@ test('each monthly price of a stream is that of its flags', () => {
     expect(dollars(price), flags).toBe(Math.round(priceOf(flags).monthly));
 });
 
-test('each price of delayed messages is that of its flags', () => {
-  const [, shared, table] = /Flags besides `(--delayed.+?)`(.+?)\n\n/s.exec(REFERENCE);
+test.for([
+  ['delayed messages', '--delayed'],
+  ['keyed batches', '--messages-per-second'],
+])('each price of %s is that of its flags', ([, first]) => {
+  const pattern = new RegExp(`Flags besides \`(${first}.+?)\`(.+?)\n\n`, 's');
+  const [, shared, table] = pattern.exec(REFERENCE);
   const rows = [...table.matchAll(/`(--.+?)` \| \$(\S+) \|/g)];
 
   expect(rows).not.toEqual([]);

@@ -18,7 +18,13 @@ function withTraffic(command: Command): Command {
     .option(...about('batch', 'count', 'messages of one publish'))
     .option(...about('streams', 'count', 'streams that share the messages'))
     .option(
+      ...about('partitions', 'count', 'of each stream; a publish is divided among them by key'),
+    )
+    .option(
       ...about('readers', 'count', 'each reads every stream; count one with a filter in full'),
+    )
+    .option(
+      ...about('workers', 'count', 'work() loops of one group on each stream, besides the readers'),
     )
     .option(
       ...about(
@@ -32,7 +38,7 @@ function withTraffic(command: Command): Command {
       ...about(
         'compression',
         'factor',
-        'by which packing shrinks history; JSON events reach about 5',
+        'by which stored messages shrink; JSON events reach about 5',
       ),
     )
     .option(...about('publishers', 'count', 'named ones, on each stream'))
@@ -63,7 +69,13 @@ function withFeatures(command: Command): Command {
     .option('--long-poll', 'readers wait in the function instead of sleeping between polls')
     .option('--queue', 'queues: readers share the messages; set --retention to their wait')
     .option('--push', 'readers are push targets; their own functions are not included')
-    .option(...about('push-batch', 'count', 'batch_size of a target'))
+    .option(
+      ...about(
+        'push-batch',
+        'count',
+        'batch_size of a target; without it, calls grow as those of handler() do',
+      ),
+    )
     .option(...about('handler', 'duration', 'how long a target takes for a call'))
     .option(
       '--retries <percent[@wait]>',
@@ -71,7 +83,7 @@ function withFeatures(command: Command): Command {
     )
     .option(
       '--ordering <value>',
-      "of the targets' groups: none, key as for a projection, or stream (default: none)",
+      'of the groups of targets and workers: none, key as for a projection, or stream (default: none)',
     )
     .option('--express', 'storage_class express, for publishes of up to about 4 KB')
     .option(
@@ -92,6 +104,7 @@ export function addCost(program: Command, context: Context): void {
       examples(
         'cost --messages-per-second 100 --size 1KiB --batch 10',
         'cost --messages-per-second 2 --batch 1 --streams 30 --queue --push --readers 1 --retries 1%',
+        'cost --messages-per-second 5000 --batch 500 --partitions 4 --workers 2 --ordering key',
       ),
     )
     .action(async (_, command: Command) => {

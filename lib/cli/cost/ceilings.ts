@@ -9,9 +9,10 @@ import {
 import { formsBulks, releasedWorkload } from './delayed-usage.ts';
 import { elapsedMs } from './function-cpu.ts';
 import { publishWriteUnits } from './operation-units.ts';
-import { PUSH_CONCURRENCY, PUSH_MEMORY_MB } from './push-usage.ts';
+import { concurrencyOf, deferringRateMax, PUSH_MEMORY_MB } from './push-usage.ts';
 import { flushMinutes, isExpress, isPacked, provisionedWriteUnits } from './varve-bill.ts';
-import { copiesOf, publishRate } from './volume.ts';
+import { copiesOf, dividedWorkload, publishRate } from './volume.ts';
+import { workerUsage } from './worker-usage.ts';
 import { PUSH_BATCH_MAX, type Workload } from './workload.ts';
 
 /** Rates are per second. A test compares each figure with its row in the manual. */
@@ -54,6 +55,20 @@ export const DELAYED_CEILINGS = {
   stageCancellations: 300,
 } as const;
 
+/** For the workers of a group, a second. These rates were sustained in the fleet model. */
+const WORKER_CEILINGS = {
+  /** For each worker that adds capacity. */
+  messages: 5_000,
+  mib: 3,
+  publishes: 330,
+  /** For a partition that several workers share in key order. */
+  keyOrderPublishes: 25,
+} as const;
+
+/** More workers of one partition were not measured. */
+const UNORDERED_WORKERS_MAX = 4;
+/** Beyond this share of claims that defer messages, conflicts cause further ones, and runs of the model differ widely. */
+const DEFERRING_SHARE_MAX = 0.55;
 /** The target for which the ceilings of push were measured. */
 const MEASURED_TARGET = { batchSize: 10, handlerMs: 100 };
 /** At this many publishes a second, a stream's runner hardly sleeps. */
@@ -61,9 +76,11 @@ const BUSY_STREAM_RATE = 10;
 /** The built function takes more CPU time than the model's, so it needs this memory above this many deliveries. */
 const BUILT_RUNNER = { deliveries: 300, memoryMb: 1_024 };
 const MIB = 1024 * 1024;
-const PARTITIONS = 'use more partitions of a super stream, or more queues (--streams)';
+const PARTITIONS =
+  'use more partitions of a super stream (--partitions), or more queues (--streams)';
 const BATCHES = 'publish in larger batches (--batch)';
 const BULKS = 'publish in batches of 100 or more (--batch)';
+const LARGER_CALLS = "raise the target's batch_size (--push-batch)";
 const STAGES = 'use several stages';
 
 interface Demand {
@@ -77,9 +94,10 @@ interface Demand {
 }
 
 /** The exceeded ceilings, and what their figures and remedies leave out. */
-export function capacityWarnings(workload: Workload): readonly string[] {
+export function capacityWarnings(requested: Workload): readonly string[] {
+  const workload = dividedWorkload(requested);
   const { push, pushMemoryMb = PUSH_MEMORY_MB } = workload;
-  const warnings = [...ceilingWarnings(workload)];
+  const warnings = [...ceilingWarnings(requested)];
   const targets = push ? copiesOf(workload) : 0;
   if (targets > TARGETS_PER_STREAM_MAX) {
     warnings.unshift(
@@ -92,19 +110,32 @@ export function capacityWarnings(workload: Workload): readonly string[] {
       `The push function needs more CPU time than its modelled ceilings assume; for ${show(deliveries)} deliveries a second from one stream, set push_memory_mb (--push-memory) to ${BUILT_RUNNER.memoryMb} or more.`,
     );
   }
-  if (push?.ordering === 'stream' && warnings.some((text) => text.includes(PARTITIONS)))
+  if (push?.mayGrow && warnings.some((text) => text.includes(LARGER_CALLS)))
+    warnings.push(
+      'Without a batch_size, the calls to a fast handler() grow, and it may keep up. To check that, give a size that it finishes in a second (--push-batch), and its time (--handler).',
+    );
+  if (workerUsage(requested, isExpress(workload)).deferringShare > DEFERRING_SHARE_MAX)
+    warnings.push(
+      `Workers in key order hold each other's keys so often that they can fall behind, and cost several times this estimate; run fewer (--workers), or use more partitions (--partitions).`,
+    );
+  if (
+    (push ?? workload.workers)?.ordering === 'stream' &&
+    warnings.some((text) => text.includes(PARTITIONS))
+  )
     warnings.push('There is no order across partitions: stream order holds only within each.');
   return warnings;
 }
 
-export function ceilingWarnings(workload: Workload): readonly string[] {
+export function ceilingWarnings(requested: Workload): readonly string[] {
+  const workload = dividedWorkload(requested);
   const released = releasedWorkload(workload);
   const demands = [
     ...(workload.delayed ? delayedDemands(workload) : []),
     ...streamDemands(workload),
     ...(workload.readers > 0 ? consumerDemands(released) : []),
+    ...workerDemands(requested),
     ...stageDemands(released),
-    ...provisionedDemands(workload),
+    ...provisionedDemands(requested),
   ];
   return demands
     .filter(({ applies = true, load, ceiling }) => applies && load > ceiling)
@@ -226,7 +257,7 @@ function streamDemands(workload: Workload): readonly Demand[] {
 function consumerDemands(workload: Workload): readonly Demand[] {
   const { push, queue, readers } = workload;
   const load = messageRate(workload);
-  if (push) return [callDemand(load, push), ...runnerDemands(workload)];
+  if (push) return [callDemand(workload, push), ...runnerDemands(workload)];
   if (queue) {
     const unit = 'messages a second for each worker';
     return [
@@ -260,24 +291,50 @@ function consumerDemands(workload: Workload): readonly Demand[] {
   ];
 }
 
+function workerDemands(requested: Workload): readonly Demand[] {
+  const { workers, partitions = 1 } = requested;
+  if (workers === undefined) return [];
+  const { count, ordering = 'none' } = workers;
+  const partition = dividedWorkload(requested);
+  // In key order, workers take turns with the keys. Under any ordering, a partition gives no more than one worker takes.
+  const working = ordering === 'key' ? Math.max(count / 2, 1) : count;
+  const workingMax = partitions * (ordering === 'none' ? UNORDERED_WORKERS_MAX : 1);
+  const ofGroup = (rate: number, ceiling: number, quantity: string): Demand => ({
+    load: rate * partitions,
+    ceiling: ceiling * Math.min(working, workingMax),
+    unit: `${quantity} a second for the workers of one group`,
+    remedy: working < workingMax ? 'run more workers (--workers)' : PARTITIONS,
+  });
+  return [
+    ofGroup(messageRate(partition), WORKER_CEILINGS.messages, 'messages'),
+    ofGroup(mibRate(partition), WORKER_CEILINGS.mib, 'MiB'),
+    ofGroup(publishRate(partition), WORKER_CEILINGS.publishes, 'stored publishes'),
+    {
+      applies: ordering === 'key' && count > 1,
+      load: publishRate(partition),
+      ceiling: WORKER_CEILINGS.keyOrderPublishes,
+      unit: 'publishes a second for several workers in key order',
+      remedy: `${BATCHES}, or run one worker (--workers)`,
+    },
+  ];
+}
+
 /** A call takes its handler's time, and the same further time as those of the measured target. */
-function callDemand(
-  load: number,
-  { batchSize, handlerMs, ordering = 'none' }: NonNullable<Workload['push']>,
-): Demand {
+function callDemand(workload: Workload, push: NonNullable<Workload['push']>): Demand {
+  const { batchSize, handlerMs, ordering = 'none' } = push;
   const measured = {
     none: CEILINGS.unorderedPush,
     key: CEILINGS.keyOrderPush,
     stream: CEILINGS.streamOrderPush,
   }[ordering];
-  const concurrency = ordering === 'stream' ? 1 : PUSH_CONCURRENCY;
+  const concurrency = concurrencyOf(push);
   const measuredCallMs = (1_000 * MEASURED_TARGET.batchSize * concurrency) / measured;
   const slowdown = 1 + (handlerMs - MEASURED_TARGET.handlerMs) / measuredCallMs;
-  const remedy =
-    batchSize < PUSH_BATCH_MAX ? "raise the target's batch_size (--push-batch)" : PARTITIONS;
+  const remedy = batchSize < PUSH_BATCH_MAX ? LARGER_CALLS : PARTITIONS;
+  const byCalls = (measured * batchSize) / MEASURED_TARGET.batchSize / slowdown;
   return {
-    load,
-    ceiling: (measured * batchSize) / MEASURED_TARGET.batchSize / slowdown,
+    load: messageRate(workload),
+    ceiling: ordering === 'key' ? Math.min(byCalls, deferringRateMax(workload, push)) : byCalls,
     unit: `messages a second in calls of ${batchSize}`,
     remedy: concurrency > 1 ? `${remedy}, or raise concurrency if calls are slow` : remedy,
   };
@@ -324,8 +381,9 @@ function runnerDemands(workload: Workload): readonly Demand[] {
 }
 
 /** A run and each of its assistants pack about as much as one stream can, and the table's capacity limits their number. */
-function provisionedDemands(workload: Workload): readonly Demand[] {
-  const writeUnits = provisionedWriteUnits(workload);
+function provisionedDemands(requested: Workload): readonly Demand[] {
+  const workload = dividedWorkload(requested);
+  const writeUnits = provisionedWriteUnits(requested);
   if (writeUnits === undefined || !isPacked(workload)) return [];
   const load = workload.streams * mibRate(workload);
   const neededAssistants = Math.ceil(load / CEILINGS.streamMib) - 1;

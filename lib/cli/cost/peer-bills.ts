@@ -5,6 +5,7 @@ import {
   EVENTBRIDGE,
   KINESIS_ON_DEMAND,
   KINESIS_PROVISIONED,
+  KINESIS_RETENTION,
   MSK_SERVERLESS,
   S2,
   SNS_AND_SQS,
@@ -12,6 +13,9 @@ import {
 } from './prices.ts';
 import { copiesOf, GIB, HOURS_PER_MONTH, volumeOf } from './volume.ts';
 import type { Workload } from './workload.ts';
+
+const { includedDays, extendedDays, longTermGibMonth } = KINESIS_RETENTION;
+const DAY_MS = 86_400_000;
 
 export function peerBills(workload: Workload): readonly Bill[] {
   return [
@@ -28,7 +32,14 @@ export function peerBills(workload: Workload): readonly Bill[] {
 
 export function kinesisOnDemand(workload: Workload): Bill {
   const { messages, gibOut } = volumeOf(workload);
-  const { source, streamHour, gibIn, gibOut: out, recordStepBytes } = KINESIS_ON_DEMAND;
+  const {
+    source,
+    streamHour,
+    gibIn,
+    gibOut: out,
+    extendedGibMonth,
+    recordStepBytes,
+  } = KINESIS_ON_DEMAND;
   const charged = steps(workload.messageBytes, recordStepBytes) * recordStepBytes;
   return billOf({
     name: 'Kinesis, on demand',
@@ -37,14 +48,17 @@ export function kinesisOnDemand(workload: Workload): Bill {
       line('stream-hours', workload.streams * HOURS_PER_MONTH, streamHour),
       line('GiB in', (messages * charged) / GIB, gibIn),
       line('GiB out', gibOut, out),
+      line('extended GiB-months', gibAged(workload, includedDays, extendedDays), extendedGibMonth),
+      line('long-term GiB-months', gibAged(workload, extendedDays), longTermGibMonth),
     ],
-    note: 'one record per message, retained for a day; longer retention costs more',
+    note: 'one record per message',
   });
 }
 
 function kinesisProvisioned(workload: Workload): Bill {
   const { messages } = volumeOf(workload);
-  const { source, shardHour, putUnit, putUnitBytes, ...shard } = KINESIS_PROVISIONED;
+  const { source, shardHour, extendedShardHour, putUnit, putUnitBytes, ...shard } =
+    KINESIS_PROVISIONED;
   const records = workload.messagesPerSecond / workload.streams;
   const bytes = records * workload.messageBytes;
   const shards = Math.max(
@@ -53,31 +67,42 @@ function kinesisProvisioned(workload: Workload): Bill {
     Math.ceil(records / shard.shardRecordsIn),
     Math.ceil((bytes * copiesOf(workload)) / shard.shardBytesOut),
   );
+  const shardHours = workload.streams * shards * HOURS_PER_MONTH;
+  const isExtended = workload.retentionMs > includedDays * DAY_MS;
   return billOf({
     name: 'Kinesis, provisioned',
     source,
     lines: [
-      line('shard-hours', workload.streams * shards * HOURS_PER_MONTH, shardHour),
+      line('shard-hours', shardHours, shardHour),
       line('put units', messages * steps(workload.messageBytes, putUnitBytes), putUnit),
+      line('extended shard-hours', isExtended ? shardHours : 0, extendedShardHour),
+      line('long-term GiB-months', gibAged(workload, extendedDays), longTermGibMonth),
     ],
-    note: 'no headroom for peaks; one record per message, retained for a day',
+    note: 'no headroom for peaks; one record per message',
   });
+}
+
+/** The retained data whose age is between these days. */
+function gibAged(workload: Workload, fromDays: number, toDays = Number.POSITIVE_INFINITY): number {
+  const days = Math.min(workload.retentionMs / DAY_MS, toDays) - fromDays;
+  return (volumeOf(workload).gibIn * Math.max(days, 0) * 24) / HOURS_PER_MONTH;
 }
 
 function mskServerless(workload: Workload): Bill {
   const { gibIn, gibOut, gibStored } = volumeOf(workload);
+  const { streams, partitions = 1 } = workload;
   const price = MSK_SERVERLESS;
   return billOf({
     name: 'MSK Serverless',
     source: price.source,
     lines: [
       line('cluster-hours', HOURS_PER_MONTH, price.clusterHour),
-      line('partition-hours', workload.streams * HOURS_PER_MONTH, price.partitionHour),
+      line('partition-hours', streams * partitions * HOURS_PER_MONTH, price.partitionHour),
       line('GiB in', gibIn, price.gibIn),
       line('GiB out', gibOut, price.gibOut),
       line('GiB-months', gibStored, price.gibMonth),
     ],
-    note: 'a partition for each stream',
+    note: 'a partition for each stream or partition',
   });
 }
 

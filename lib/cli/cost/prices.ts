@@ -38,11 +38,19 @@ export const AWS_OPERATING_PRICES = {
 /** From AWS to the internet, for the first 10 TB a month, as quoted by third parties in 2026. */
 export const INTERNET_GIB = 0.09;
 
+/** The first day is included in every price. Each mode has its own price for the days up to `extendedDays`. */
+export const KINESIS_RETENTION = {
+  includedDays: 1,
+  extendedDays: 7,
+  longTermGibMonth: 0.023,
+} as const;
+
 export const KINESIS_ON_DEMAND = {
   source: AWS,
   streamHour: 0.04,
   gibIn: 0.08,
   gibOut: 0.04,
+  extendedGibMonth: 0.1,
   /** Records are charged by the KiB. */
   recordStepBytes: 1_024,
 } as const;
@@ -50,6 +58,7 @@ export const KINESIS_ON_DEMAND = {
 export const KINESIS_PROVISIONED = {
   source: AWS,
   shardHour: 0.015,
+  extendedShardHour: 0.02,
   shardBytesIn: 1_048_576,
   shardRecordsIn: 1_000,
   shardBytesOut: 2 * 1_048_576,

@@ -84,18 +84,22 @@ function peerSection(title: string, bills: readonly Bill[], workload: Workload):
 function heading(workload: Workload): string {
   const { messagesPerSecond, messageBytes, batch, streams, readers, publishers } = workload;
   const every = formatDuration(workload.readEveryMs);
-  const { push, longPoll, idempotencyWindowMs, cacheSize, retries } = workload;
+  const { push, longPoll, idempotencyWindowMs, cacheSize, retries, partitions, workers } = workload;
   const polling = workload.workLoops
     ? `run work() with a concurrency of ${WORKER_CONCURRENCY}`
     : `${longPoll ? 'long-poll' : 'poll'} every ${every}`;
   const reading = push
-    ? `take ${formatDuration(push.handlerMs)} for a push of up to ${push.batchSize}`
+    ? `take ${formatDuration(push.handlerMs)} for a push of up to ${push.batchSize}${push.mayGrow ? ', or more when behind' : ''}`
     : polling;
   const kept = formatDuration(workload.retentionMs);
   return wrapped(
     `A month of ${messagesPerSecond} messages/s of ${messageBytes} bytes, ${batch} per publish: ` +
       `${formatQuantity(volumeOf(workload).gibIn)} GiB, kept ${kept}. ${workload.queue ? 'Queues' : 'Streams'}: ${streams}. On each of them ` +
       `readers: ${readers}, which ${reading}; named publishers: ${publishers}. ` +
+      (partitions ? `Partitions of each: ${partitions}. ` : '') +
+      (workers
+        ? `Workers on each: ${workers.count}, with ordering ${workers.ordering ?? 'none'}. `
+        : '') +
       (idempotencyWindowMs
         ? `Idempotency keys, kept ${formatDuration(idempotencyWindowMs)}. `
         : '') +

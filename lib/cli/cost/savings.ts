@@ -22,7 +22,11 @@ interface Change {
 /** None of them changes what producers send. */
 function settingChanges(workload: Workload): readonly Change[] {
   const { push } = workload;
-  const larger = push && { ...push, batchSize: Math.max(push.batchSize, LARGE_BATCH) };
+  const larger = push && {
+    ...push,
+    mayGrow: false,
+    batchSize: Math.max(push.batchSize, LARGE_BATCH),
+  };
   const units = workload.provisioned ? ', and needs more table_write_units first' : '';
   const inTable = `which keeps recent bodies in the table and its backups${units}`;
   return [

@@ -1,25 +1,28 @@
 /** Explains the drawbacks and the costs that the bill does not show. */
 import type { Bill } from './bill.ts';
-import { formatUsd } from './format-number.ts';
+import { formatQuantity, formatUsd } from './format-number.ts';
 import { computingMs } from './function-cpu.ts';
 import { kinesisOnDemand } from './peer-bills.ts';
 import { INTERNET_GIB } from './prices.ts';
 import { STORE_LATENCY } from './store-latency.ts';
 import { derivedUsageOf, isExpress, isPacked, varveBill } from './varve-bill.ts';
-import { SECONDS_PER_MONTH, volumeOf } from './volume.ts';
+import { dividedWorkload, keysOf, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
 import type { Workload } from './workload.ts';
 
 export function shortcomings(workload: Workload, own: Bill): readonly string[] {
   const unpriced = workload.delayed
     ? `storage of messages while they wait, ${workload.cancelledShare === undefined ? 'cancellations (--cancelled), ' : ''}writes for stored offsets and groups`
-    : 'writes for stored offsets, groups and delayed messages';
+    : `writes for stored offsets, ${workload.workers ? 'further ' : ''}groups and delayed messages`;
   return [
     ...internetReaders(workload, own),
-    ...(workload.delayed ? [] : [...singleMessages(workload), ...publishLatency(workload)]),
+    ...(workload.delayed
+      ? []
+      : [...singleMessages(workload), ...publishLatency(dividedWorkload(workload))]),
     workload.push
       ? 'The push runner is billed while a target works, unlike an SQS event source mapping. The targets themselves are not in the bill.'
       : 'Polling adds up to one interval of latency. Long polls and event streams avoid that, but a function is billed while it waits (--long-poll).',
     ...timedWork(workload),
+    ...groupAssumptions(workload),
     `Not in the bill: ${unpriced}, pages of history (at most two GETs each once packed), transfer out of the region, logs, and any item without a listed price.`,
   ];
 }
@@ -28,6 +31,19 @@ function timedWork({ queue, push, retries }: Workload): readonly string[] {
   if (!queue && !push) return [];
   return [
     `The bill leaves out ${retries ? '' : 'retries (--retries), '}dead letters, schedules and TTLs. The last two also keep the deliver function running, which --deliver-hours prices.`,
+  ];
+}
+
+function groupAssumptions(workload: Workload): readonly string[] {
+  const { push, workers } = workload;
+  const keys = `Key order is calculated for ${formatQuantity(keysOf(workload))} equally busy keys in each stream. Fewer keys conflict more often, which changes the price and can lower the capacity.`;
+  return [
+    ...(workers
+      ? [
+          "The workers' handlers are assumed to take no time, and their machines are not in the bill.",
+        ]
+      : []),
+    ...((push ?? workers)?.ordering === 'key' ? [keys] : []),
   ];
 }
 

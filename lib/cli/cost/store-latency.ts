@@ -34,3 +34,8 @@ export function deviationOf({ medianMs, p99Ms }: Latency): number {
 export function meanMs(latency: Latency): number {
   return latency.medianMs * Math.exp(deviationOf(latency) ** 2 / 2);
 }
+
+/** Approximates the mean of the slowest of several concurrent calls. */
+export function slowestMs(latency: Latency, calls: number): number {
+  return meanMs(latency) * (1 + deviationOf(latency) * Math.log(Math.max(calls, 1)));
+}

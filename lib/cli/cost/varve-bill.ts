@@ -59,16 +59,21 @@ import {
   queueUnits,
 } from './queue-usage.ts';
 import { retryUsage, shareAwaitingRetries } from './retry-usage.ts';
-import { meanMs, STORE_LATENCY } from './store-latency.ts';
+import { meanMs, STORE_LATENCY, slowestMs } from './store-latency.ts';
 import {
+  chunkBytes,
+  chunkCompression,
   copiesOf,
+  dividedWorkload,
   GIB,
   HOURS_PER_MONTH,
   publishRate,
+  reachedPartitions,
   SECONDS_PER_MONTH,
   type Volume,
   volumeOf,
 } from './volume.ts';
+import { workerUsage } from './worker-usage.ts';
 import type { Workload } from './workload.ts';
 
 /** By default a segment ends after a day, however little it holds. */
@@ -115,17 +120,21 @@ const CHECKS_THAT_KEEP_DELIVER = 100;
 /** On average: a waiting function reads the stream every 0.2 to 2 s. */
 const WAITING_READS_PER_SECOND = 1;
 
-export function varveBill(published: Workload): Bill {
+export function varveBill(requested: Workload): Bill {
+  const published = dividedWorkload(requested);
   const workload = releasedWorkload(published);
   const push = pushUsage(workload);
+  const workers = workerUsage(requested, isExpress(workload));
   // Targets send no requests, so the rest of the bill has no readers.
   const volume = workload.push ? { ...volumeOf(workload), polls: 0, finds: 0 } : volumeOf(workload);
   const { puts, gets, writeUnits, readUnits } = sumUnits([
     [monthlyUnits(workload, volume), 1],
     [unitsBeforeAppend(published), 1],
+    [workers.units, 1],
   ]);
   const requests =
-    volumeOf(published).publishes +
+    volumeOf(requested).publishes +
+    workers.requests +
     cancellationsOf(published) +
     volume.polls +
     claimRequests(workload, volume) +
@@ -133,8 +142,6 @@ export function varveBill(published: Workload): Bill {
     push.runs;
   const unpacked = unpackedMonths(workload, volume);
   const indexGib = (unpacked * indexItems(volume) * INDEX_ITEM_BYTES) / GIB;
-  const unpackedGib = unpacked * volume.gibIn;
-  const bucketGib = unpackedGib + (volume.gibStored - unpackedGib) / (workload.compression ?? 1);
   const tableGib = indexGib + deduplicationUsage(published).tableGib;
   const { source, backupGib, alarm, metric, dashboard } = AWS_OPERATING_PRICES;
   return billOf({
@@ -145,7 +152,7 @@ export function varveBill(published: Workload): Bill {
       line('S3 PUT', puts, AWS_PRICES.s3Put),
       // Each run of `maintain` checks that its table was not replaced.
       line('S3 GET', gets + SCHEDULED_RUNS / 2, AWS_PRICES.s3Get),
-      line('S3 GiB-months', bucketGib, AWS_PRICES.s3GibMonth),
+      line('S3 GiB-months', bucketGib(workload, volume), AWS_PRICES.s3GibMonth),
       line('S3 noncurrent GiB-months', noncurrentGib(workload, volume), AWS_PRICES.s3GibMonth),
       tableLine(workload, 'write', writeUnits),
       tableLine(workload, 'read', readUnits),
@@ -154,7 +161,7 @@ export function varveBill(published: Workload): Bill {
       line('Lambda requests', requests, AWS_PRICES.lambdaRequest),
       line(
         'Lambda GiB-seconds',
-        gibSeconds(workload, volume, publishingSeconds(published)),
+        gibSeconds(workload, volume, publishingSeconds(requested) + workers.apiSeconds),
         AWS_PRICES.lambdaGibSecond,
       ),
       line(
@@ -238,11 +245,6 @@ export function monthlyUnits(workload: Workload, volume: Volume): Units {
 /** How many instances fetch each chunk. One runner serves all targets of a stream. */
 function readingInstances(workload: Workload): number {
   return workload.push ? Math.min(workload.readers, 1) : copiesOf(workload);
-}
-
-/** An estimate with the framing of the records and the object. */
-function chunkBytes({ batch, messageBytes }: Workload): number {
-  return batch * (messageBytes + 3) + 36;
 }
 
 export function isExpress(workload: Workload): boolean {
@@ -406,21 +408,24 @@ function indexItems({ publishes }: Volume): number {
 }
 
 /** Waiting is billed, so this uses mean latencies, which include the slow tail. */
-function publishingSeconds(workload: Workload): number {
+function publishingSeconds(requested: Workload): number {
+  const workload = dividedWorkload(requested);
+  const appends = reachedPartitions(requested);
   const mib = (workload.batch * workload.messageBytes) / 1024 ** 2;
   const { publishes } = volumeOf(workload);
   const storingMs =
-    meanMs(STORE_LATENCY[isExpress(workload) ? 'dynamodbWrite' : 's3Put']) +
+    slowestMs(STORE_LATENCY[isExpress(workload) ? 'dynamodbWrite' : 's3Put'], appends) +
     meanMs(STORE_LATENCY.dynamodbWrite) +
-    computingMs(2, workload.memoryMb);
+    // The uploads to all partitions, and the commit after the slowest.
+    computingMs(appends + 1, workload.memoryMb);
   const storingSeconds = workload.delayed
     ? delayingSeconds(workload)
-    : (publishes * storingMs) / 1_000;
+    : (volumeOf(requested).publishes * storingMs) / 1_000;
   const transferSeconds = (publishes * mib * COMPUTING_MS_PER_MIB) / 1_000;
   return storingSeconds + transferSeconds + deduplicationUsage(workload).apiSeconds;
 }
 
-function gibSeconds(workload: Workload, volume: Volume, publishSeconds: number): number {
+function gibSeconds(workload: Workload, volume: Volume, apiSeconds: number): number {
   const { publishes } = volume;
   const mib = (workload.batch * workload.messageBytes) / 1024 ** 2;
   const claimMs =
@@ -428,7 +433,7 @@ function gibSeconds(workload: Workload, volume: Volume, publishSeconds: number):
     meanMs(STORE_LATENCY.dynamodbWrite) +
     computingMs(3, workload.memoryMb);
   const seconds =
-    publishSeconds +
+    apiSeconds +
     (claimRequests(workload, volume) * claimMs) / 1_000 +
     derivedUsageOf(workload).apiSeconds +
     readingSeconds(workload, volume);
@@ -481,9 +486,15 @@ function deliverGibSeconds(workload: Workload): number {
   return seconds * (STAGE.deliverMemoryMb / 1_024);
 }
 
+function bucketGib(workload: Workload, volume: Volume): number {
+  const unpacked = unpackedMonths(workload, volume) * volume.gibIn;
+  const packed = volume.gibStored - unpacked;
+  return unpacked / chunkCompression(workload) + packed / (workload.compression ?? 1);
+}
+
 /** Packed data is deleted twice: its chunks after packing, and its pieces at the end of retention. Derived bundles go with the chunks. */
 function noncurrentGib(workload: Workload, { gibIn }: Volume): number {
-  const copies =
-    1 + (isPacked(workload) ? 1 / (workload.compression ?? 1) : 0) + derivedUsageOf(workload).share;
+  const chunks = (1 + derivedUsageOf(workload).share) / chunkCompression(workload);
+  const copies = chunks + (isPacked(workload) ? 1 / (workload.compression ?? 1) : 0);
   return (copies * gibIn * workload.undeleteDays * 24) / HOURS_PER_MONTH;
 }

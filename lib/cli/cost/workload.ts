@@ -12,6 +12,7 @@ import {
   MESSAGES_PER_REQUEST_MAX,
   REQUEST_BYTES_MAX,
 } from '../../core/log/limits.ts';
+import { PARTITIONS_MAX } from '../../core/super-streams/super-stream.ts';
 import { parseByteSize } from '../../core/values/byte-size.ts';
 import { parseDuration } from '../../core/values/duration.ts';
 import { FLAG_DEFAULTS } from './flag-defaults.ts';
@@ -23,11 +24,17 @@ export interface Workload {
   /** Messages per publish. */
   readonly batch: number;
   readonly streams: number;
+  /** Each stream is a super stream with this many. */
+  readonly partitions?: number;
+  /** Of each stream, all equally busy. No flag sets it. */
+  readonly keys?: number;
   /** Each reader reads every stream. */
   readonly readers: number;
+  /** Each stream also has one group with this many `work()` loops. */
+  readonly workers?: { readonly count: number; readonly ordering?: Ordering };
   readonly readEveryMs: number;
   readonly retentionMs: number;
-  /** Packed history is this many times smaller than its messages. */
+  /** Stored messages are this many times smaller, unless their publish is too small to compress. */
   readonly compression?: number;
   /** Named publishers per stream. */
   readonly publishers: number;
@@ -61,6 +68,8 @@ export interface Workload {
   /** The readers are push targets with the default concurrency. */
   readonly push?: {
     readonly batchSize: number;
+    /** The targets have no `batch_size`, and their handlers ask for larger calls. */
+    readonly mayGrow?: boolean;
     readonly handlerMs: number;
     readonly ordering?: Ordering;
   };
@@ -100,7 +109,10 @@ const PERCENTAGE = /^[0-9]{1,2}(\.[0-9]{1,6})?%$/;
 
 export function parseWorkload(flags: Flags): ParsedWorkload {
   try {
-    return { kind: 'ok', workload: checkValues(checkRequest(readFlags(checkPush(flags)))) };
+    return {
+      kind: 'ok',
+      workload: checkValues(checkRequest(readFlags(checkQueue(checkPush(flags))))),
+    };
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
     return { kind: 'reject', reason: error.message };
@@ -116,7 +128,9 @@ function readFlags(flags: Flags): Workload {
     messageBytes: size('size', text('size')),
     batch: whole('batch', 1, MESSAGES_PER_REQUEST_MAX),
     streams: whole('streams', 1),
+    ...(flags.partitions !== undefined && { partitions: whole('partitions', 1, PARTITIONS_MAX) }),
     readers: whole('readers', 0),
+    ...readWorkers(flags, whole('workers', 0)),
     readEveryMs: duration('read-every', text('read-every'), READ_EVERY_MS_MIN),
     retentionMs: duration('retention', text('retention'), 1),
     ...(flags.compression !== undefined && { compression: whole('compression', 1, 1_000) }),
@@ -140,7 +154,8 @@ function readFlags(flags: Flags): Workload {
       push: {
         batchSize: whole('push-batch', 1, PUSH_BATCH_MAX),
         handlerMs: duration('handler', text('handler'), 0),
-        ...(flags.ordering !== undefined && { ordering: readOrdering(flags.ordering) }),
+        ...(flags['push-batch'] === undefined && { mayGrow: true }),
+        ...readOrdering(flags),
       },
     }),
   };
@@ -178,9 +193,17 @@ function readCancelled(flags: Flags, batch: number): Pick<Workload, 'cancelledSh
   return { cancelledShare: Number.parseFloat(text) / 100 };
 }
 
-function readOrdering(text: string): Ordering {
+function readWorkers(flags: Flags, count: number): Pick<Workload, 'workers'> {
+  if (count > 0) return { workers: { count, ...readOrdering(flags) } };
+  if (flags.ordering !== undefined && !flags.push)
+    throw new FlagError('--ordering needs --push or --workers');
+  return {};
+}
+
+function readOrdering({ ordering: text }: Flags): { readonly ordering?: Ordering } {
+  if (text === undefined) return {};
   const ordering = ORDERINGS.find((one) => one === text);
-  if (ordering) return ordering;
+  if (ordering) return { ordering };
   throw new FlagError(`--ordering must be none, key or stream, not ${show(text)}`);
 }
 
@@ -225,10 +248,20 @@ function checkValues(workload: Workload): Workload {
 function checkPush(flags: Flags): Flags {
   const others = flags.push
     ? (['long-poll', 'read-every'] as const)
-    : (['push-batch', 'push-memory', 'handler', 'ordering'] as const);
+    : (['push-batch', 'push-memory', 'handler'] as const);
   const unused = others.find((name) => flags[name] !== undefined);
   if (unused === undefined) return flags;
   throw new FlagError(`--${unused} ${flags.push ? 'has no effect with' : 'needs'} --push`);
+}
+
+function checkQueue(flags: Flags): Flags {
+  if (flags.queue && flags.partitions !== undefined)
+    throw new FlagError('--partitions has no effect with --queue; count the queues in --streams');
+  if (flags.queue && flags.workers !== undefined)
+    throw new FlagError(
+      "--workers has no effect with --queue; count a queue's workers in --readers",
+    );
+  return flags;
 }
 
 export function requestMessagesMax({ messageBytes }: Workload): number {

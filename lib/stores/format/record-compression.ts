@@ -3,7 +3,7 @@ import zlib from 'node:zlib';
 import { CHUNK_SIZE_MAX, takeOutput } from '../../wire/zstd.ts';
 
 /** Below this, the call overhead outweighs the savings. */
-const COMPRESSED_FROM_BYTES = 1024;
+export const COMPRESSED_FROM_BYTES = 1024;
 /** Every read pays for decompression, so small savings are not worth it. */
 const SAVED_SHARE_MIN = 1 / 8;
 /** Level 1 took 551 MiB/s where level 3 took 328, for a few percent of size. */

@@ -110,7 +110,15 @@ test('a runner with a whole core is not told to get more memory', () => {
 });
 
 test.each([
-  [{ ordering: 'key' }, '--ordering needs --push'],
+  [{ ordering: 'key' }, '--ordering needs --push or --workers'],
+  [
+    { queue: true, workers: '2' },
+    "--workers has no effect with --queue; count a queue's workers in --readers",
+  ],
+  [
+    { queue: true, partitions: '2' },
+    '--partitions has no effect with --queue; count the queues in --streams',
+  ],
   [{ push: true, ordering: 'keys' }, '--ordering must be none, key or stream, not "keys"'],
 ])('%j is refused', (flags, reason) => {
   expect(parseWorkload(flags)).toEqual({ kind: 'reject', reason });
@@ -191,4 +199,27 @@ test('AS3: a provisioned table warns if it allows too few assistants to pack the
   ]);
   expect(provisioned(2.5 * CEILINGS.streamMib, { provisioned: false })).toEqual([]);
   expect(provisioned(2.5 * CEILINGS.streamMib, { batch: '8' })).toEqual([]);
+});
+
+test('partitions divide the messages and not the publishes, because a batch reaches each of them', () => {
+  const flags = { ...perSecond(80_000), batch: '100', partitions: '4' };
+
+  expect(warningsOf(flags)).toEqual([
+    expect.stringContaining('800 publishes a second to one stream'),
+  ]);
+  expect(warningsOf({ ...flags, ...perSecond(2_000), batch: '1' })).toEqual([]);
+});
+
+test('only a target without a batch_size is told that its calls can grow', () => {
+  const flags = { ...PUSH, ...perSecond(2_000), batch: '100' };
+
+  expect(reportFor(flags)).toContain('the calls to a fast handler() grow');
+  expect(reportFor({ ...flags, 'push-batch': '10' })).not.toContain('grow');
+});
+
+test('workers in key order that often hold the same keys get a warning about their price', () => {
+  const flags = { ...perSecond(5_000), size: '570', batch: '500', ordering: 'key' };
+
+  expect(reportFor({ ...flags, workers: '2' })).toBe('');
+  expect(reportFor({ ...flags, workers: '4' })).toContain('cost several times this estimate');
 });

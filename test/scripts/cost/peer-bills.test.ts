@@ -95,3 +95,18 @@ test('the peers of 0.9.0 keep their positions in the JSON', () => {
     'WarpStream',
   ]);
 });
+
+test.for([
+  { days: 1, extendedDays: 0, longDays: 0 },
+  { days: 3, extendedDays: 2, longDays: 0 },
+  { days: 30, extendedDays: 6, longDays: 23 },
+])('Kinesis charges for a retention of $days days', ({ days, extendedDays, longDays }) => {
+  const retained = { ...MIB_A_SECOND, retentionMs: days * 86_400_000 };
+  const more = (name: string) => usdOf(name, retained) - usdOf(name);
+  const gibADay = 86_400 / 1_024;
+  const longTerm = longDays * gibADay * 0.023;
+  const twoShards = extendedDays > 0 ? 2 * 730 * 0.02 : 0;
+
+  expect(more('Kinesis, on demand')).toBeCloseTo(extendedDays * gibADay * 0.1 + longTerm);
+  expect(more('Kinesis, provisioned')).toBeCloseTo(twoShards + longTerm);
+});

@@ -64,7 +64,7 @@ test('a warning takes the place of the verdict, and is not repeated', () => {
 test.each([
   [{ ...SINGLES, 'auto-express': 'all' }, { provisioned: true }, '(--provisioned)'],
   [{ 'long-poll': true }, { 'long-poll': false }, '(no --long-poll)'],
-  [{ push: true }, { 'push-batch': '100' }, '(--push-batch 100)'],
+  [{ push: true, ordering: 'stream' }, { 'push-batch': '100' }, '(--push-batch 100)'],
   [{ batch: '1', size: '3500' }, { express: true }, '(--express)'],
   [{ 'read-every': '100ms', readers: '50' }, { 'read-every': '1s' }, '(--read-every 1s)'],
   [{ ...SINGLES, provisioned: true }, { 'auto-express': 'all' }, 'more table_write_units'],
@@ -147,4 +147,11 @@ test.each([
   [{ readers: '17' }, 'A stage sustains this workload'],
 ])('the verdict on %j is "%s"', (flags, verdict) => {
   expect(openingOf({ 'messages-per-second': '2', batch: '1', ...flags })).toContain(verdict);
+});
+
+test('a shorter undelete_days is not advised if deleted objects are small because they compress', () => {
+  const flags = { 'messages-per-second': '5000', size: '570', batch: '500', partitions: '8' };
+
+  expect(openingOf(flags)).toContain('undelete_days: 1');
+  expect(openingOf({ ...flags, compression: '5' })).not.toContain('undelete_days');
 });

@@ -152,9 +152,21 @@ test('packed history needs no table storage, and shrinks by --compression', () =
   expect(
     quantity('S3 GiB-months', years) / quantity('S3 GiB-months', { ...years, compression: '5' }),
   ).toBeCloseTo(5, 2);
-  expect(quantity('S3 GiB-months', { retention: '1h', compression: '5' })).toBe(
-    quantity('S3 GiB-months', { retention: '1h' }),
-  );
+});
+
+test.for([
+  { batch: '500', retention: '7D', factor: 5 },
+  { batch: '500', retention: '1h', factor: 5 },
+  // A publish under 1 KiB is stored as it is.
+  { batch: '1', retention: '1h', factor: 1 },
+])('--compression 5 shrinks stored and deleted objects: %j', ({ factor, ...flags }) => {
+  const gib = (label: string, compression: string) =>
+    varveBill(parseWorkload({ ...flags, size: '570', compression }).workload).lines.find(
+      (line) => line.label === label,
+    ).quantity;
+
+  for (const label of ['S3 GiB-months', 'S3 noncurrent GiB-months'])
+    expect(gib(label, '1') / gib(label, '5'), label).toBeCloseTo(factor);
 });
 
 test('retained data is billed at the S3 storage price', () => {
@@ -242,7 +254,14 @@ test.each([
   // 26,280 messages, each with 7 write units, 7 read units, a GET, an invocation, 0.29 s of runner and 49 ms of the API.
   [{ messagesPerSecond: 0.01, batch: 1 }, 0.22],
   // Half a GiB all month ($17.52), its polls ($4.91), 262.8 million calls ($394.20) and 26.28 million GETs ($10.51).
-  [{ messagesPerSecond: 1_000, batch: 100, push: { batchSize: 10, handlerMs: 10 } }, 427.1],
+  [
+    {
+      messagesPerSecond: 1_000,
+      batch: 100,
+      push: { batchSize: 10, handlerMs: 10, ordering: 'stream' },
+    },
+    427.1,
+  ],
   // Ten calls of 10 s are always open, so batches grow instead: only 2.6 million calls ($3.93).
   [{ messagesPerSecond: 10, batch: 1, push: { batchSize: 100, handlerMs: 10_000 } }, 36.9],
   [{ readers: 0 }, 0],
