@@ -1,10 +1,13 @@
 /** The archives that write-archive.ts has saved from releases. */
 import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { startServer } from '../../lib/testing/start-server.ts';
-import { stepsFor } from '../support/archive-steps.ts';
+import { archiveSteps, stepsFor } from '../support/archive-steps.ts';
 import { readFixture, unpackFolder } from './fixture-file.ts';
+import { isUnavailable, unpackRelease } from './released-build.ts';
 
+const RELEASE_0_12 = 'd734bec5';
 const FOLDER = new URL('archives/', import.meta.url);
 const PASSES = { code: 0, err: '' };
 
@@ -18,11 +21,17 @@ test.each(readdirSync(FOLDER))(
     await using server = await startServer({ data: data.path, onLog() {} });
     const { client, fill, archive, varve, letters } = await stepsFor(server.url, files.path);
     expect(await letters()).toBe('abcde');
-    expect(await varve('--verify')).toMatchObject({ code: 0 });
+    expect(await varve('--verify')).toMatchObject({
+      code: 1,
+      out: expect.stringMatching(
+        /^open loss: "gap" has a gap.*\nopen loss: "vanished" has vanished.*\nerased: "erased" \S+$/,
+      ),
+    });
 
     await fill('whole', 'g');
     expect(await archive()).toMatchObject(PASSES);
     expect(await letters()).toBe('abcdefg');
+    expect(await varve('--accept-loss', '*', '--yes')).toMatchObject({ code: 0 });
     expect(await varve('--verify')).toMatchObject(PASSES);
 
     await client.stream('whole').delete();
@@ -31,3 +40,12 @@ test.each(readdirSync(FOLDER))(
     expect(await varve('--verify')).toMatchObject(PASSES);
   },
 );
+
+test.skipIf(isUnavailable(RELEASE_0_12))('AR12: 0.12.0 refuses the manifests', async () => {
+  const { fill, archive, store } = await archiveSteps();
+  await fill('s', 'a');
+  await archive();
+  using release = unpackRelease(RELEASE_0_12, ['lib/cli/archive', 'package.json']);
+  const { Journal } = await import(join(release.path, 'lib/cli/archive/manifests.ts'));
+  await expect(Journal.load(store)).rejects.toThrow('a newer release of Varve');
+});

@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   DeleteObjectCommand,
   GetObjectCommand,
+  GetObjectLegalHoldCommand,
+  GetObjectRetentionCommand,
   HeadObjectCommand,
   ListObjectsV2Command,
   ListObjectVersionsCommand,
@@ -10,15 +12,22 @@ import {
   PutObjectCommand,
   S3Client,
 } from '@aws-sdk/client-s3';
-import { loadEach } from '../../reports/loading.ts';
 import { proxyConfig } from '../../stores/aws/sdk/proxy-config.ts';
 import { asFields } from '../../wire/fields.ts';
-import type { ArchiveStore, Lock, StoredVersion } from './stored-files.ts';
+import { forEachAtOnce } from './at-once.ts';
+import {
+  type ArchiveStore,
+  isHidden,
+  type Lock,
+  type StoredVersion,
+  sha256OfChunks,
+} from './stored-files.ts';
 
 /** The SDK would wait forever on a silent connection. */
 const SILENCE_MS_MAX = 15_000;
-const CONFLICT_ATTEMPTS = 5;
-const CONFLICT_PAUSE_MS = 200;
+/** For the failures that the SDK does not retry. */
+const ATTEMPTS = 5;
+const RETRY_PAUSE_MS = 200;
 
 interface BucketOptions {
   readonly bucket: string;
@@ -60,20 +69,19 @@ export class BucketStore implements ArchiveStore {
         const { name } = asFields(error);
         if (name === 'PreconditionFailed') return false;
         // Another write of the key is under way, and may still fail.
-        if (name !== 'ConditionalRequestConflict' || attempt === CONFLICT_ATTEMPTS)
+        if (name !== 'ConditionalRequestConflict' || attempt === ATTEMPTS)
           this.#fail('write', path, error);
-        await sleep(CONFLICT_PAUSE_MS * attempt);
+        await sleep(RETRY_PAUSE_MS * attempt);
       }
     }
   }
 
-  async read(path: string): Promise<Buffer | undefined> {
-    try {
-      const { Body } = await this.#client.send(new GetObjectCommand(this.#object(path)));
-      return Body && Buffer.from(await Body.transformToByteArray());
-    } catch (error) {
-      return asFields(error)['name'] === 'NoSuchKey' ? undefined : this.#fail('read', path, error);
-    }
+  read(path: string): Promise<Buffer | undefined> {
+    return this.#download(path, async (body) => Buffer.concat(await Array.fromAsync(body)));
+  }
+
+  digest(path: string): Promise<string | undefined> {
+    return this.#download(path, sha256OfChunks);
   }
 
   async first(folder: string, start = ''): Promise<string | undefined> {
@@ -85,7 +93,7 @@ export class BucketStore implements ArchiveStore {
         .send(new ListObjectsV2Command({ ...input, ContinuationToken: token }))
         .catch((error: unknown) => this.#fail('list', folder, error));
       const key = page.Contents?.[0]?.Key;
-      if (key !== undefined) return key.slice(this.#prefix.length);
+      if (key !== undefined && !isHidden(key)) return key.slice(this.#prefix.length);
       token = page.NextContinuationToken;
     } while (token !== undefined);
     return undefined;
@@ -116,20 +124,47 @@ export class BucketStore implements ArchiveStore {
 
   async lockOf({ path, versionId, isDeleteMarker }: StoredVersion): Promise<Lock | undefined> {
     if (isDeleteMarker) return undefined;
-    const head = await this.#client
-      .send(new HeadObjectCommand({ ...this.#object(path), VersionId: versionId }))
-      .catch((error: unknown) => this.#fail('read the lock of', path, error));
-    if (head.ObjectLockLegalHoldStatus === 'ON') return { untilMs: Number.POSITIVE_INFINITY };
+    const input = { ...this.#object(path), VersionId: versionId };
+    const fail = (error: unknown): never => this.#fail('read the lock of', path, error);
+    const head = await this.#client.send(new HeadObjectCommand(input)).catch(fail);
+    if (head.ObjectLockLegalHoldStatus === 'ON' || head.ObjectLockEventHold === 'ON')
+      return { untilMs: Number.POSITIVE_INFINITY };
     const untilMs = head.ObjectLockRetainUntilDate?.getTime() ?? 0;
-    return untilMs > Date.now() ? { untilMs } : undefined;
+    if (untilMs > Date.now()) return { untilMs };
+    // HeadObject silently omits a lock that the caller may not read, whereas these requests fail.
+    const failIfUnknown = (error: unknown) => showsPermission(error) || fail(error);
+    await this.#client.send(new GetObjectRetentionCommand(input)).catch(failIfUnknown);
+    await this.#client.send(new GetObjectLegalHoldCommand(input)).catch(failIfUnknown);
+    return undefined;
   }
 
   async erase(_folder: string, versions: readonly StoredVersion[]): Promise<void> {
-    await loadEach(versions, undefined, ({ path, versionId }) =>
+    await forEachAtOnce(versions, ({ path, versionId }) =>
       this.#client
         .send(new DeleteObjectCommand({ ...this.#object(path), VersionId: versionId }))
         .catch((error: unknown) => this.#fail('delete', path, error)),
     );
+  }
+
+  /** The SDK's retries end with the headers, so this retries a body that breaks off. */
+  async #download<Result>(
+    path: string,
+    consume: (body: AsyncIterable<Uint8Array>) => Promise<Result>,
+  ): Promise<Result | undefined> {
+    for (let attempt = 1; ; attempt++) {
+      const response = await this.#client
+        .send(new GetObjectCommand(this.#object(path)))
+        .catch((error: unknown) =>
+          asFields(error)['name'] === 'NoSuchKey' ? undefined : this.#fail('read', path, error),
+        );
+      if (response?.Body === undefined) return undefined;
+      try {
+        return await consume(response.Body.transformToWebStream());
+      } catch (error) {
+        if (attempt === ATTEMPTS) this.#fail('read', path, error);
+        await sleep(RETRY_PAUSE_MS * attempt);
+      }
+    }
   }
 
   #object(path: string): { Bucket: string; Key: string } {
@@ -141,4 +176,15 @@ export class BucketStore implements ArchiveStore {
     const place = `s3://${this.#bucket}/${this.#prefix}${path}`;
     throw new Error(`cannot ${action} ${place}: ${message || code}`, { cause });
   }
+}
+
+/** Whether a failed request for a lock was permitted: the object or its bucket has no lock, or only the body was unreadable, as on an emulator. */
+function showsPermission(error: unknown): boolean {
+  const { name, message, $metadata: metadata } = asFields(error);
+  return (
+    name === 'NoSuchObjectLockConfiguration' ||
+    name === 'ObjectLockConfigurationNotFoundError' ||
+    (name === 'InvalidRequest' && /missing Object ?Lock ?Configuration/i.test(String(message))) ||
+    asFields(metadata)['httpStatusCode'] === 200
+  );
 }

@@ -2,8 +2,9 @@
 import { posix } from 'node:path';
 import type { Client } from '../../client/connect.ts';
 import { quote } from '../../core/quote.ts';
-import { loadEach } from '../../reports/loading.ts';
-import { Journal, type StreamPosition, withJournal } from './manifests.ts';
+import { forEachAtOnce } from './at-once.ts';
+import { Journal, withJournal } from './journal.ts';
+import type { StreamPosition } from './manifests.ts';
 import { EMPTY_FILE_BYTES, RowWriter } from './rows.ts';
 import { type ArchiveStore, type StoredVersion, sha256, streamFolder } from './stored-files.ts';
 import { isVanished, requireOwnService } from './stream-files.ts';
@@ -33,7 +34,6 @@ export async function eraseStream(options: EraseOptions): Promise<number> {
         versions.filter(({ path }) => isFileOf(stream, path)),
       );
       stream.vanished = true;
-      stream.erased_before = journal.nextNumber;
       journal.recordEvent(stream, { kind: 'erased' });
     }
     for (const version of versions) erased.push(version);
@@ -58,12 +58,13 @@ async function erasableVersions(
   const erasable = versions.filter(
     ({ path, bytes }) => bytes !== EMPTY_FILE_BYTES && streams.some((one) => isFileOf(one, path)),
   );
-  const locks = await loadEach(erasable, undefined, (version) => store.lockOf(version));
-  if (locks.length === 0) return erasable;
-  const untilMs = locks.reduce((latest, lock) => Math.max(latest, lock.untilMs), 0);
-  const end = Number.isFinite(untilMs)
-    ? new Date(untilMs).toISOString()
-    : 'its legal hold is lifted';
+  let untilMs = 0;
+  await forEachAtOnce(erasable, async (version) => {
+    const lock = await store.lockOf(version);
+    untilMs = Math.max(untilMs, lock?.untilMs ?? 0);
+  });
+  if (untilMs === 0) return erasable;
+  const end = Number.isFinite(untilMs) ? new Date(untilMs).toISOString() : 'its hold is lifted';
   throw new Error(
     `nothing was erased, because Object Lock keeps files of ${quote(name)} until ${end}; run this again then`,
   );

@@ -1,8 +1,9 @@
 /** Writes new files in batches, each after one manifest has reserved all of its files (SPEC AR4). */
-import { loadEach } from '../../reports/loading.ts';
-import type { Journal, Reservation, StreamPosition } from './manifests.ts';
+import { forEachAtOnce } from './at-once.ts';
+import type { Journal } from './journal.ts';
+import type { Reservation, StreamPosition } from './manifests.ts';
 import { offsetsIn } from './rows.ts';
-import { type ArchiveStore, sha256 } from './stored-files.ts';
+import { type ArchiveStore, pathFrom, sha256 } from './stored-files.ts';
 import { type NewFile, StreamProblem } from './stream-files.ts';
 
 /** These bound the memory, and the work that is left at a deadline. */
@@ -16,6 +17,8 @@ export interface Written {
 }
 
 export class FileBatches {
+  /** The streams for which `adopt` has reserved a further file. */
+  readonly extended = new Set<StreamPosition>();
   readonly #store: ArchiveStore;
   readonly #journal: Journal;
   readonly #written: Written;
@@ -38,8 +41,9 @@ export class FileBatches {
     if (this.#isFull()) await this.#inTurn(() => this.#isFull());
   }
 
+  /** Saves every reservation, and writes the waiting files. */
   flush(): Promise<void> {
-    return this.#inTurn(() => this.#waiting.length > 0);
+    return this.#inTurn(() => this.#waiting.length > 0 || this.extended.size > 0);
   }
 
   /** The file must be reserved in a stored manifest. If another run has written it, that one counts. */
@@ -61,7 +65,13 @@ export class FileBatches {
     const offsets = await offsetsIn(bytes).catch(() => undefined);
     if (!offsets?.every((offset) => offset >= first && offset < next))
       throw new StreamProblem(`${path} is not the file that a run reserved; move it elsewhere`);
-    this.#record(stream, reservation, { rows: offsets.length, bytes });
+    const end = (offsets.at(-1) ?? next - 1) + 1;
+    this.#record(stream, { ...reservation, next: end }, { rows: offsets.length, bytes });
+    // Only the service can tell whether the messages after a short file are gone (SPEC AR16).
+    if (end < next) {
+      stream.reserved.push({ ...reservation, path: pathFrom(path, end), first: end });
+      this.extended.add(stream);
+    }
     return true;
   }
 
@@ -86,7 +96,7 @@ export class FileBatches {
       const batch = this.#waiting.splice(0);
       this.#waitingBytes = 0;
       await this.#journal.commit();
-      await loadEach(batch, undefined, ({ stream, file }) => this.write(stream, file));
+      await forEachAtOnce(batch, ({ stream, file }) => this.write(stream, file));
     });
     return this.#lastFlush;
   }

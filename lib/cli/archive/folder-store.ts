@@ -1,11 +1,18 @@
 /** An archive in a folder. A file is written aside and then linked, so that it appears whole and replaces nothing. */
 import { randomUUID } from 'node:crypto';
-import { type Dirent, existsSync } from 'node:fs';
+import { createReadStream, type Dirent, existsSync } from 'node:fs';
 import { link, lstat, readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { createFolder, syncFolder } from '../../stores/embedded/sqlite/synced-folder.ts';
 import { asFields } from '../../wire/fields.ts';
-import { type ArchiveStore, folderOf, type StoredVersion, sha256 } from './stored-files.ts';
+import {
+  type ArchiveStore,
+  folderOf,
+  isHidden,
+  type StoredVersion,
+  sha256,
+  sha256OfChunks,
+} from './stored-files.ts';
 
 /** Outside the data, so that no query sees half of a file. */
 const PARTIAL = 'partial';
@@ -38,9 +45,13 @@ export class FolderStore implements ArchiveStore {
     return unless(['ENOENT'], readFile(join(this.#root, path)));
   }
 
+  digest(path: string): Promise<string | undefined> {
+    return unless(['ENOENT'], sha256OfChunks(createReadStream(join(this.#root, path))));
+  }
+
   async first(folder: string, start = ''): Promise<string | undefined> {
     const names = (await this.#entries(folder)).map(({ name }) => name);
-    const [name] = names.filter((one) => one.startsWith(start)).sort();
+    const [name] = names.filter((one) => one.startsWith(start) && !isHidden(one)).sort();
     return name && folder + name;
   }
 

@@ -2,17 +2,11 @@
 
 import type { Client } from '../../client/connect.ts';
 import { ClientError } from '../../client/shared/client-error.ts';
-import { matchesPieces } from '../../core/groups/routing-key-globs.ts';
 import { quote } from '../../core/quote.ts';
+import { describeLoss } from './describe-loss.ts';
 import { FileBatches, type Written } from './file-batches.ts';
-import {
-  type ArchiveEvent,
-  type ArchiveState,
-  type Journal,
-  type Reservation,
-  type StreamPosition,
-  withJournal,
-} from './manifests.ts';
+import { type Journal, withJournal } from './journal.ts';
+import type { ArchiveEvent, ArchiveState, Reservation, StreamPosition } from './manifests.ts';
 import type { ArchiveStore } from './stored-files.ts';
 import {
   isVanished,
@@ -23,6 +17,7 @@ import {
   type Step,
   StreamProblem,
 } from './stream-files.ts';
+import { streamMatcher } from './stream-pattern.ts';
 
 const STREAMS_AT_ONCE = 4;
 
@@ -88,30 +83,40 @@ class Pass {
     };
     await Promise.all(Array.from({ length: STREAMS_AT_ONCE }, work));
     this.#failure.signal.throwIfAborted();
-    const complete = !this.#options.signal.aborted;
     await this.#batches.flush();
+    for (const stream of this.#batches.extended)
+      await this.#completeReserved(stream).catch((error: unknown) => this.#handle(stream, error));
+    this.#failure.signal.throwIfAborted();
+    const complete = !this.#options.signal.aborted;
     const events = state.unreported.splice(0);
     state.stopped_at = complete ? undefined : lastBegun;
     await this.#journal.commit();
-    const losses = events.filter(({ kind }) => kind !== 'restored');
+    const losses = events.filter((event) => event.kind === 'gap' || event.kind === 'vanished');
     return {
       streams: streams.filter(({ vanished }) => !vanished).length,
       ...this.#written,
       complete,
-      problems: [...losses.map(describeEvent), ...this.#problems],
-      warnings: events.filter(({ kind }) => kind === 'restored').map(describeEvent),
+      problems: [...losses.map(describeLoss), ...this.#problems],
+      warnings: events.filter((event) => event.kind === 'restored').map(describeRestore),
     };
   }
 
   async #archive(stream: StreamPosition): Promise<void> {
-    const unwritten: Reservation[] = [];
-    for (const reservation of [...stream.reserved]) {
-      if (this.#source.signal.aborted) return;
-      if (!(await this.#batches.adopt(stream, reservation))) unwritten.push(reservation);
-    }
-    for (const reservation of unwritten)
-      await this.#batches.write(stream, await rebuildFile(this.#source, stream, reservation));
+    await this.#completeReserved(stream);
     for await (const step of newSteps(this.#source, stream)) await this.#apply(stream, step);
+  }
+
+  async #completeReserved(stream: StreamPosition): Promise<void> {
+    while (stream.reserved.length > 0) {
+      if (this.#batches.extended.has(stream)) await this.#batches.flush();
+      const unwritten: Reservation[] = [];
+      for (const reservation of [...stream.reserved]) {
+        this.#source.signal.throwIfAborted();
+        if (!(await this.#batches.adopt(stream, reservation))) unwritten.push(reservation);
+      }
+      for (const reservation of unwritten)
+        await this.#batches.write(stream, await rebuildFile(this.#source, stream, reservation));
+    }
   }
 
   async #apply(stream: StreamPosition, step: Step): Promise<void> {
@@ -156,15 +161,14 @@ async function selectStreams(
   { client, pattern }: RunOptions,
   state: ArchiveState,
 ): Promise<StreamPosition[]> {
-  const pieces = pattern.split('*');
-  const matches = (name: string | undefined): boolean =>
-    name !== undefined && matchesPieces(pieces, name);
-  const list = pieces[0] ? { prefix: pieces[0] } : {};
+  const matches = streamMatcher(pattern);
+  const [prefix] = pattern.split('*');
+  const list = prefix ? { prefix } : {};
   const owners = new Map<string, string>();
   for await (const { name, partition_count: partitions } of client.superStreams(list))
     for (let index = 0; index < partitions; index++) owners.set(`${name}-${index}`, name);
-  const listed = (await Array.fromAsync(client.streams(list))).filter(
-    ({ name }) => matches(name) || matches(owners.get(name)),
+  const listed = (await Array.fromAsync(client.streams(list))).filter(({ name }) =>
+    matches({ name, super_stream: owners.get(name) }),
   );
   const known = new Set(state.streams.map(({ stream_id: id }) => id));
   state.began_at ??= listed.reduce((newest, entry) => Math.max(newest, entry.created_at), 0);
@@ -173,7 +177,7 @@ async function selectStreams(
     const start = createdAt > state.began_at ? { next: 0 } : {};
     state.streams.push({ name, stream_id, super_stream: owners.get(name), ...start, reserved: [] });
   }
-  const matching = state.streams.filter((one) => matches(one.name) || matches(one.super_stream));
+  const matching = state.streams.filter(matches);
   if (matching.length === 0)
     throw new Error(
       `no stream that you may read matches ${quote(pattern)}; the only wildcard is *, as in 'audit.*'`,
@@ -184,11 +188,6 @@ async function selectStreams(
   );
 }
 
-function describeEvent(event: ArchiveEvent): string {
-  const stream = quote(event.stream);
-  if (event.kind === 'gap')
-    return `${stream} has a gap: ${event.missing} of the offsets ${event.first} to ${event.next - 1} were removed before they were archived`;
-  if (event.kind === 'restored')
-    return `${stream} was restored from a backup; its archive keeps the earlier rows, and continues at offset ${event.next} with a new source_id`;
-  return `${stream} has vanished, with any messages since the last run; its archive stays`;
+function describeRestore({ stream, next }: Extract<ArchiveEvent, { kind: 'restored' }>): string {
+  return `${quote(stream)} was restored from a backup; its archive keeps the earlier rows, and continues at offset ${next} with a new source_id`;
 }

@@ -10,7 +10,7 @@ export interface StoredVersion {
 }
 
 export interface Lock {
-  /** Infinity for a legal hold. */
+  /** Infinity for a legal hold or an event hold. */
   readonly untilMs: number;
 }
 
@@ -19,10 +19,13 @@ export interface ArchiveStore {
   /** Atomic and durable. Returns false, and changes nothing, if the path exists. */
   create(path: string, bytes: Uint8Array): Promise<boolean>;
   read(path: string): Promise<Buffer | undefined>;
-  /** The lowest path in the folder that starts with `start`. In a file system, that can be a subfolder. */
+  /** The SHA-256 of a file, which is never in memory as a whole. */
+  digest(path: string): Promise<string | undefined>;
+  /** The lowest path in the folder that starts with `start` and is not hidden. In a file system, that can be a subfolder. */
   first(folder: string, start?: string): Promise<string | undefined>;
   /** Everything below the folder. Apart from delete markers, the versions of one path follow each other. */
   versions(folder: string): AsyncIterable<StoredVersion>;
+  /** Throws if it cannot tell. */
   lockOf(version: StoredVersion): Promise<Lock | undefined>;
   /** Removes these versions, and what interrupted writes to the folder have left. */
   erase(folder: string, versions: readonly StoredVersion[]): Promise<void>;
@@ -35,9 +38,21 @@ export const DAY_MS = 86_400_000;
 const ENCODED_NAME_MAX = 200;
 const NAME_DIGEST_LENGTH = 32;
 const OFFSET_DIGITS = 16;
+const EXTENSION = '.jsonl.gz';
 
 export function sha256(content: Uint8Array | string): string {
   return createHash('sha256').update(content).digest('hex');
+}
+
+export async function sha256OfChunks(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+  const hash = createHash('sha256');
+  for await (const chunk of chunks) hash.update(chunk);
+  return hash.digest('hex');
+}
+
+/** Such as `.DS_Store`. No query reads it. */
+export function isHidden(path: string): boolean {
+  return /(?:^|\/)\.[^/]*$/.test(path) && !path.endsWith(EXTENSION);
 }
 
 export function streamFolder(name: string): string {
@@ -60,9 +75,17 @@ interface FileStart {
 
 export function filePath({ name, streamId, rollbacks, offset, timestamp }: FileStart): string {
   const day = new Date(timestamp).toISOString().slice(0, 'YYYY-MM-DD'.length);
-  const first = String(offset).padStart(OFFSET_DIGITS, '0');
   const suffix = rollbacks > 0 ? `-r${rollbacks}` : '';
-  return `${streamFolder(name)}day=${day}/${streamId}-${first}${suffix}.jsonl.gz`;
+  return `${streamFolder(name)}day=${day}/${streamId}-${padded(offset)}${suffix}${EXTENSION}`;
+}
+
+/** The path of the file of the same stream and day that starts at `offset`. */
+export function pathFrom(path: string, offset: number): string {
+  return path.replace(/\d+(?=(?:-r\d+)?\.jsonl\.gz$)/, padded(offset));
+}
+
+function padded(offset: number): string {
+  return String(offset).padStart(OFFSET_DIGITS, '0');
 }
 
 /** Percent-encodes a name. That includes capitals, because some file systems ignore case, and a final dot, which Windows drops. */

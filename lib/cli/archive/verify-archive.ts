@@ -1,20 +1,8 @@
-/** Compares an archive with its manifests (SPEC AR7). It counts files by stream, so that it need not remember each. */
-import { loadEach } from '../../reports/loading.ts';
-import {
-  type FileRecord,
-  MANIFESTS,
-  type Manifest,
-  manifestNumber,
-  manifestPath,
-  newestNumber,
-  parseManifest,
-} from './manifests.ts';
-import { type ArchiveStore, DATA, folderOf, sha256 } from './stored-files.ts';
-
-export interface Finding {
-  readonly path: string;
-  readonly problem: 'changed' | 'missing' | 'added' | 'second version' | 'delete marker';
-}
+/** Compares an archive with its manifests (SPEC AR7, AR13). It counts files by stream, so that it need not remember each. */
+import { forEachAtOnce } from './at-once.ts';
+import { type Erasure, type Finding, History, type Loss } from './history.ts';
+import { type FileRecord, MANIFESTS, manifestNumber, newestNumber } from './manifests.ts';
+import { type ArchiveStore, DATA, folderOf, isHidden } from './stored-files.ts';
 
 export interface Verification {
   readonly files: number;
@@ -25,75 +13,57 @@ export interface Verification {
   /** Vouches for every earlier manifest and file. */
   readonly newest_sha256: string | null;
   readonly findings: readonly Finding[];
-}
-
-interface LoadedManifest {
-  readonly manifest: Manifest;
-  readonly digest: string;
-  /** Without those that were erased later. */
-  readonly files: readonly FileRecord[];
+  /** Both oldest first. */
+  readonly losses: readonly Loss[];
+  readonly erasures: readonly Erasure[];
 }
 
 export async function verifyArchive(store: ArchiveStore): Promise<Verification> {
-  const manifests = await newestNumber(store);
-  if (manifests === 0)
-    throw new Error(`the destination has nothing in ${MANIFESTS}; check its name`);
-  const findings: Finding[] = [];
+  const manifests = await requireManifests(store);
+  const history = new History(store);
+  const { findings } = history;
   /** For each stream's folder, the listed files less the recorded ones that exist. */
   const surplus = new Map<string, number>();
   const count = (path: string, change: number): void => {
     surplus.set(folderOf(path), (surplus.get(folderOf(path)) ?? 0) + change);
   };
-  let newest: LoadedManifest | undefined;
-  let [files, messages] = [0, 0];
-  for await (const loaded of newestFirst(store, manifests, findings)) {
-    newest ??= loaded;
-    await loadEach(loaded.files, undefined, async ({ path, rows, sha256: digest }) => {
-      const bytes = await store.read(path);
-      if (bytes === undefined) findings.push({ path, problem: 'missing' });
-      else if (sha256(bytes) !== digest) findings.push({ path, problem: 'changed' });
-      if (bytes !== undefined) count(path, -1);
-      files++;
-      messages += rows;
-    });
-  }
   for await (const path of pathsIn(store, MANIFESTS, findings))
     if (manifestNumber(path) === undefined) findings.push({ path, problem: 'added' });
   for await (const path of pathsIn(store, DATA, findings)) count(path, 1);
+  const present = { files: 0, messages: 0 };
+  const missing: FileRecord[] = [];
+  await forEachAtOnce(history.files(manifests), async (file) => {
+    const { path, rows } = file;
+    const digest = await store.digest(path);
+    if (digest === undefined) {
+      if (!history.isAcceptedAsMissing(file)) missing.push(file);
+      return;
+    }
+    if (digest !== file.sha256) findings.push({ path, problem: 'changed' });
+    count(path, -1);
+    present.files++;
+    present.messages += rows;
+  });
+  for (const { path } of await stillExpected(store, missing, manifests))
+    findings.push({ path, problem: 'missing' });
   const suspects = new Set([...surplus].flatMap(([folder, more]) => (more > 0 ? folder : [])));
   for (const path of await addedFiles(store, suspects)) findings.push({ path, problem: 'added' });
   return {
-    files,
-    messages,
-    unfinished: reservedPaths(newest?.manifest).length,
+    ...present,
+    unfinished: history.reservedPaths().length,
     manifests,
-    newest_sha256: newest?.digest ?? null,
+    newest_sha256: history.newestDigest,
     findings,
+    losses: history.losses.toReversed(),
+    erasures: history.erasures.toReversed(),
   };
 }
 
-async function* newestFirst(
-  store: ArchiveStore,
-  newest: number,
-  findings: Finding[],
-): AsyncGenerator<LoadedManifest> {
-  let erasures: Map<string, number | undefined> | undefined;
-  let expected: string | null | undefined;
-  for (let number = newest; number > 0; number--) {
-    const path = manifestPath(number);
-    const bytes = await store.read(path);
-    const manifest = bytes && parseManifest(bytes);
-    const digest = sha256(bytes ?? '');
-    if (manifest?.number !== number || digest !== (expected ?? digest))
-      findings.push({ path, problem: bytes ? 'changed' : 'missing' });
-    expected = manifest?.previous_sha256;
-    if (manifest === undefined) continue;
-    erasures ??= new Map(manifest.state.streams.map((one) => [one.stream_id, one.erased_before]));
-    const files = manifest.files.filter(
-      ({ stream_id: id, rows }) => rows === 0 || number >= (erasures?.get(id) ?? 0),
-    );
-    yield { manifest, digest, files };
-  }
+/** Returns the number of the newest one. */
+export async function requireManifests(store: ArchiveStore): Promise<number> {
+  const number = await newestNumber(store);
+  if (number === 0) throw new Error(`the destination has nothing in ${MANIFESTS}; check its name`);
+  return number;
 }
 
 /** Each path once. Reports what only a bucket can have. */
@@ -104,11 +74,24 @@ async function* pathsIn(
 ): AsyncGenerator<string> {
   let previous: string | undefined;
   for await (const { path, isDeleteMarker } of store.versions(folder)) {
+    if (isHidden(path)) continue;
     if (isDeleteMarker) findings.push({ path, problem: 'delete marker' });
     else if (path === previous) findings.push({ path, problem: 'second version' });
     else yield path;
     if (!isDeleteMarker) previous = path;
   }
+}
+
+/** Leaves out the files whose removal was recorded after manifest `number`, during the verification. */
+async function stillExpected(
+  store: ArchiveStore,
+  files: readonly FileRecord[],
+  number: number,
+): Promise<FileRecord[]> {
+  if (files.length === 0) return [];
+  const later = new History(store);
+  await Array.fromAsync(later.files(await newestNumber(store), number + 1));
+  return files.filter((file) => !later.isErased(file));
 }
 
 /** Reads the manifests after the list, so that they include every file that a concurrent run has written. */
@@ -118,15 +101,8 @@ async function addedFiles(store: ArchiveStore, folders: ReadonlySet<string>): Pr
     for await (const path of pathsIn(store, folder, []))
       if (folderOf(path) === folder) paths.add(path);
   if (paths.size === 0) return paths;
-  let isNewest = true;
-  for await (const { manifest, files } of newestFirst(store, await newestNumber(store), [])) {
-    for (const { path } of files) paths.delete(path);
-    for (const path of isNewest ? reservedPaths(manifest) : []) paths.delete(path);
-    isNewest = false;
-  }
+  const history = new History(store);
+  for await (const { path } of history.files(await newestNumber(store))) paths.delete(path);
+  for (const path of history.reservedPaths()) paths.delete(path);
   return paths;
-}
-
-function reservedPaths(manifest: Manifest | undefined): string[] {
-  return manifest?.state.streams.flatMap(({ reserved }) => reserved.map(({ path }) => path)) ?? [];
 }

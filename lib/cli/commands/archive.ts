@@ -6,7 +6,10 @@ import { type Command, Option } from 'commander';
 import { plural } from '../../core/plural.ts';
 import { quote } from '../../core/quote.ts';
 import { UsageError } from '../../core/usage-error.ts';
+import { acceptLoss } from '../archive/accept-loss.ts';
+import { describeLoss } from '../archive/describe-loss.ts';
 import { eraseStream } from '../archive/erase-stream.ts';
+import type { LossDetails } from '../archive/history.ts';
 import { openStore } from '../archive/open-store.ts';
 import { runArchive } from '../archive/run-archive.ts';
 import type { ArchiveStore } from '../archive/stored-files.ts';
@@ -18,6 +21,7 @@ interface Flags {
   readonly streams?: string;
   readonly verify?: boolean;
   readonly erase?: string;
+  readonly acceptLoss?: string;
   readonly yes?: boolean;
 }
 
@@ -40,7 +44,12 @@ export function addArchive(program: Command, context: Context): void {
         .argParser(notAFlag)
         .conflicts(['streams', 'verify']),
     )
-    .option('-y, --yes', 'erase without asking')
+    .addOption(
+      new Option('--accept-loss <pattern>', 'let --verify pass despite the losses of these streams')
+        .argParser(notAFlag)
+        .conflicts(['streams', 'verify', 'erase']),
+    )
+    .option('-y, --yes', 'do not ask')
     .addHelpText(
       'after',
       examples(
@@ -49,12 +58,15 @@ export function addArchive(program: Command, context: Context): void {
         'archive ./archive --erase audit.acme',
       ),
     )
-    .action(async (destination: string, { streams, verify, erase, yes }: Flags) => {
+    .action(async (destination: string, flags: Flags) => {
+      const { streams, verify, erase, yes } = flags;
       const store = await openStore(destination, context.host.env, context.stage?.region);
       if (streams !== undefined) await archive(context, store, streams);
       else if (verify) await verifyFiles(context, store);
       else if (erase !== undefined)
         await eraseFiles(context, store, { name: erase, destination, yes });
+      else if (flags.acceptLoss !== undefined)
+        await accept(context, store, { pattern: flags.acceptLoss, yes });
       else
         throw new UsageError("add --streams with a pattern such as 'audit.*', --verify or --erase");
     });
@@ -79,19 +91,56 @@ async function archive(context: Context, store: ArchiveStore, pattern: string): 
 
 async function verifyFiles(context: Context, store: ArchiveStore): Promise<void> {
   const result = await verifyArchive(store);
-  const { files, messages, manifests, unfinished, findings } = result;
+  const { files, messages, manifests, unfinished, findings, losses, erasures } = result;
   if (unfinished > 0)
     context.warn(
       `not checked: ${plural(unfinished, 'file')} that a run has reserved and not yet recorded`,
     );
-  if (findings.length === 0)
-    return await context.print(
-      result,
+  const open = losses.filter(({ status }) => status === 'open').length;
+  const lines = [
+    ...findings.map(({ problem, path }) => `${problem}: ${path}`),
+    ...losses.map((loss) => `${loss.status} loss: ${describeLoss(loss)} (${loss.recorded_at})`),
+    ...erasures.map((erasure) => `erased: ${quote(erasure.stream)} (${erasure.recorded_at})`),
+  ];
+  if (findings.length + open === 0)
+    lines.push(
       `verified ${plural(messages, 'message')} in ${plural(files, 'file')}; manifest ${manifests} has the SHA-256 ${result.newest_sha256}`,
     );
   if (context.options.json) await context.print(result);
-  else for (const { problem, path } of findings) await context.print({}, `${problem}: ${path}`);
-  throw new Error(`the archive differs from its manifests in ${plural(findings.length, 'place')}`);
+  else for (const line of lines) await context.print({}, line);
+  if (findings.length > 0)
+    throw new Error(
+      `the archive differs from its manifests in ${plural(findings.length, 'place')}`,
+    );
+  if (open > 0)
+    throw new Error(
+      `the archive lacks messages in ${plural(open, 'place')}; to put that on record, run --accept-loss with the stream's name`,
+    );
+}
+
+async function accept(
+  context: Context,
+  store: ArchiveStore,
+  { pattern, yes }: { readonly pattern: string; readonly yes: boolean | undefined },
+): Promise<void> {
+  const confirm = async (losses: readonly LossDetails[]): Promise<void> => {
+    for (const loss of losses) context.warn(describeLoss(loss));
+    await askFirst(context, 'Accept this for good?', { yes, verb: 'accept' });
+  };
+  const losses = await acceptLoss({ store, pattern, confirm });
+  await context.print({ losses }, `accepted losses in ${plural(losses.length, 'place')}`);
+}
+
+async function askFirst(
+  context: Context,
+  question: string,
+  { yes, verb }: { readonly yes: boolean | undefined; readonly verb: string },
+): Promise<void> {
+  if (!yes && !context.asks(yes))
+    throw new UsageError(
+      `nothing was changed, because there is no terminal to ask on; add --yes to ${verb}`,
+    );
+  await context.ask(question, yes);
 }
 
 async function eraseFiles(
@@ -99,16 +148,12 @@ async function eraseFiles(
   store: ArchiveStore,
   { name, destination, yes }: Erasure,
 ): Promise<void> {
-  const confirm = async (files: number): Promise<void> => {
-    if (!yes && !context.asks(yes))
-      throw new UsageError(
-        'nothing was erased, because there is no terminal to ask on; add --yes to erase',
-      );
-    await context.ask(
+  const confirm = (files: number): Promise<void> =>
+    askFirst(
+      context,
       `${quote(name)} does not exist on ${context.target}. Erase its ${plural(files, 'file')} from ${destination} for good?`,
-      yes,
+      { yes, verb: 'erase' },
     );
-  };
   const files = await eraseStream({ client: context.client, store, name, confirm });
   await context.print({ stream: name, files }, `erased ${plural(files, 'file')} of ${name}`);
 }
