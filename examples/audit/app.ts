@@ -35,11 +35,22 @@ const archive = new NodejsFunction(stack, 'Archive', {
   environment: { BUCKET: bucket.bucketName },
   bundling: { bundleAwsSDK: true },
 });
-// It can neither delete a file nor change a lock.
 archive.addToRolePolicy(
   new PolicyStatement({
-    actions: ['s3:ListBucket', 's3:GetObject', 's3:PutObject'],
+    actions: ['s3:ListBucket', 's3:ListBucketVersions', 's3:GetObject', 's3:PutObject'],
     resources: [bucket.bucketArn, bucket.arnForObjects('audit/*')],
+  }),
+);
+// It deletes expired files, but can neither change nor bypass a lock.
+archive.addToRolePolicy(
+  new PolicyStatement({
+    actions: [
+      's3:GetObjectVersion',
+      's3:GetObjectRetention',
+      's3:GetObjectLegalHold',
+      's3:DeleteObjectVersion',
+    ],
+    resources: [bucket.arnForObjects('audit/data/*')],
   }),
 );
 new Rule(stack, 'Hourly', {

@@ -5,4 +5,5 @@ import { archiveHandler } from 'varve/archive';
 export const handler = archiveHandler({
   streams: 'audit.*',
   destination: `s3://${process.env['BUCKET']}/audit`,
+  maxAge: '1Y',
 });

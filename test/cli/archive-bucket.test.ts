@@ -62,7 +62,15 @@ test('AR17: a lock that cannot be read is not taken for none', async () => {
 });
 
 test('AR17: an object or a bucket without a lock has none', async () => {
-  // The emulator answers a request for the retention with the object.
-  for (const answer of [NO_LOCK, NO_OBJECT_LOCK, [200, '\x1f<\b']])
+  for (const answer of [NO_LOCK, NO_OBJECT_LOCK])
     expect(await lockWith(answer, answer)).toBeUndefined();
+});
+
+test('AR19: a delete marker is listed beside its file, so an expiry that stops early sees it', async () => {
+  const entry = (tag, key) => `<${tag}><Key>${key}</Key></${tag}>`;
+  const entries = entry('Version', 'a') + entry('DeleteMarker', 'a') + entry('Version', 'b');
+  const store = await bucketWith((_, response) =>
+    response.end(`<ListVersionsResult>${entries}</ListVersionsResult>`),
+  );
+  expect(await Array.fromAsync(store.versions(''), ({ path }) => path)).toEqual(['a', 'a', 'b']);
 });

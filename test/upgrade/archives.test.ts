@@ -1,7 +1,7 @@
 /** The archives that write-archive.ts has saved from releases. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { startServer } from '../../lib/testing/start-server.ts';
 import { archiveSteps, stepsFor } from '../support/archive-steps.ts';
 import { readFixture, unpackFolder } from './fixture-file.ts';
@@ -12,7 +12,7 @@ const FOLDER = new URL('archives/', import.meta.url);
 const PASSES = { code: 0, err: '' };
 
 test.each(readdirSync(FOLDER))(
-  'AR11: the archive %s continues, verifies and erases',
+  'AR11: the archive %s continues, verifies, erases and expires',
   { timeout: 120_000 },
   async (name) => {
     const fixture = readFixture(new URL(name, FOLDER));
@@ -38,6 +38,15 @@ test.each(readdirSync(FOLDER))(
     expect(await varve('--erase', 'whole', '--yes')).toMatchObject(PASSES);
     expect(await letters()).toBe('cde');
     expect(await varve('--verify')).toMatchObject(PASSES);
+
+    const now = vi.spyOn(Date, 'now').mockReturnValue(Date.parse('2100-01-01'));
+    onTestFinished(() => now.mockRestore());
+    expect(await varve('--streams', '*', '--max-age', '1Y', '--yes')).toMatchObject(PASSES);
+    expect(await letters()).toBe('');
+    expect(await varve('--verify')).toMatchObject({
+      ...PASSES,
+      out: expect.stringContaining('expired: 3 messages in 3 files'),
+    });
   },
 );
 

@@ -53,7 +53,7 @@ async function openLosses(
   await forEachAtOnce(history.files(through), async (file) => {
     const { path, stream_id: id } = file;
     const stream = selected(id);
-    if (stream && !history.isAcceptedAsMissing(file) && (await store.digest(path)) === undefined)
+    if (stream && !file.excuse && (await store.digest(path)) === undefined)
       missing.push({ kind: 'missing', path, stream: stream.name, stream_id: id });
   });
   const open = history.losses.filter((loss) => loss.status === 'open' && selected(loss.stream_id));

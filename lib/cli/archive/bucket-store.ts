@@ -17,6 +17,7 @@ import { asFields } from '../../wire/fields.ts';
 import { forEachAtOnce } from './at-once.ts';
 import {
   type ArchiveStore,
+  compareText,
   isHidden,
   type Lock,
   type StoredVersion,
@@ -109,10 +110,18 @@ export class BucketStore implements ArchiveStore {
         .send(new ListObjectVersionsCommand(input))
         .catch((error: unknown) => this.#fail('list the versions of', folder, error));
       const pathOf = (key = ''): string => key.slice(this.#prefix.length);
-      for (const { Key, VersionId, Size = 0 } of page.Versions ?? [])
-        yield { path: pathOf(Key), versionId: VersionId, bytes: Size };
-      for (const { Key, VersionId } of page.DeleteMarkers ?? [])
-        yield { path: pathOf(Key), versionId: VersionId, bytes: 0, isDeleteMarker: true };
+      const files = (page.Versions ?? []).map(({ Key, VersionId, Size = 0 }) => ({
+        path: pathOf(Key),
+        versionId: VersionId,
+        bytes: Size,
+      }));
+      const markers = (page.DeleteMarkers ?? []).map(({ Key, VersionId }) => ({
+        path: pathOf(Key),
+        versionId: VersionId,
+        bytes: 0,
+        isDeleteMarker: true,
+      }));
+      yield* [...files, ...markers].sort((one, other) => compareText(one.path, other.path));
       if (!page.IsTruncated) return;
       input = {
         ...input,
@@ -125,25 +134,30 @@ export class BucketStore implements ArchiveStore {
   async lockOf({ path, versionId, isDeleteMarker }: StoredVersion): Promise<Lock | undefined> {
     if (isDeleteMarker) return undefined;
     const input = { ...this.#object(path), VersionId: versionId };
-    const fail = (error: unknown): never => this.#fail('read the lock of', path, error);
-    const head = await this.#client.send(new HeadObjectCommand(input)).catch(fail);
+    const failIfUnknown = (error: unknown): undefined =>
+      showsNoLock(error) ? undefined : this.#fail('read the lock of', path, error);
+    const head = await this.#client.send(new HeadObjectCommand(input)).catch(failIfUnknown);
+    if (head === undefined) return undefined;
     if (head.ObjectLockLegalHoldStatus === 'ON' || head.ObjectLockEventHold === 'ON')
       return { untilMs: Number.POSITIVE_INFINITY };
     const untilMs = head.ObjectLockRetainUntilDate?.getTime() ?? 0;
     if (untilMs > Date.now()) return { untilMs };
     // HeadObject silently omits a lock that the caller may not read, whereas these requests fail.
-    const failIfUnknown = (error: unknown) => showsPermission(error) || fail(error);
     await this.#client.send(new GetObjectRetentionCommand(input)).catch(failIfUnknown);
     await this.#client.send(new GetObjectLegalHoldCommand(input)).catch(failIfUnknown);
     return undefined;
   }
 
-  async erase(_folder: string, versions: readonly StoredVersion[]): Promise<void> {
+  async remove(versions: readonly StoredVersion[]): Promise<void> {
     await forEachAtOnce(versions, ({ path, versionId }) =>
       this.#client
         .send(new DeleteObjectCommand({ ...this.#object(path), VersionId: versionId }))
         .catch((error: unknown) => this.#fail('delete', path, error)),
     );
+  }
+
+  removePartial(): Promise<void> {
+    return Promise.resolve();
   }
 
   /** The SDK's retries end with the headers, so this retries a body that breaks off. */
@@ -178,13 +192,11 @@ export class BucketStore implements ArchiveStore {
   }
 }
 
-/** Whether a failed request for a lock was permitted: the object or its bucket has no lock, or only the body was unreadable, as on an emulator. */
-function showsPermission(error: unknown): boolean {
+/** Whether a request for a lock failed because there is no such version or lock, or the bucket has no Object Lock. */
+function showsNoLock(error: unknown): boolean {
   const { name, message, $metadata: metadata } = asFields(error);
   return (
-    name === 'NoSuchObjectLockConfiguration' ||
-    name === 'ObjectLockConfigurationNotFoundError' ||
-    (name === 'InvalidRequest' && /missing Object ?Lock ?Configuration/i.test(String(message))) ||
-    asFields(metadata)['httpStatusCode'] === 200
+    asFields(metadata)['httpStatusCode'] === 404 ||
+    (name === 'InvalidRequest' && /missing Object ?Lock ?Configuration/i.test(String(message)))
   );
 }

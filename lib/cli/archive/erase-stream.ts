@@ -1,12 +1,18 @@
 /** Removes a deleted stream from an archive, and records that (SPEC AR8). */
-import { posix } from 'node:path';
 import type { Client } from '../../client/connect.ts';
 import { quote } from '../../core/quote.ts';
 import { forEachAtOnce } from './at-once.ts';
 import { Journal, withJournal } from './journal.ts';
 import type { StreamPosition } from './manifests.ts';
 import { EMPTY_FILE_BYTES, RowWriter } from './rows.ts';
-import { type ArchiveStore, type StoredVersion, sha256, streamFolder } from './stored-files.ts';
+import {
+  type ArchiveStore,
+  countFiles,
+  isRemovable,
+  type StoredVersion,
+  sha256,
+  streamFolder,
+} from './stored-files.ts';
 import { isVanished, requireOwnService } from './stream-files.ts';
 
 interface EraseOptions {
@@ -27,12 +33,9 @@ export async function eraseStream(options: EraseOptions): Promise<number> {
     const streams = streamsNamed(journal, name);
     for (const stream of streams) await blockReservedFiles(store, journal, stream);
     const versions = await erasableVersions(options, journal);
+    await store.remove(versions);
     for (const stream of streams) {
-      const folder = streamFolder(stream.name);
-      await store.erase(
-        folder,
-        versions.filter(({ path }) => isFileOf(stream, path)),
-      );
+      await store.removePartial(streamFolder(stream.name));
       stream.vanished = true;
       journal.recordEvent(stream, { kind: 'erased' });
     }
@@ -55,8 +58,8 @@ async function erasableVersions(
     await requireDeleted(client, own);
     versions = versions.concat(await Array.fromAsync(store.versions(streamFolder(own))));
   }
-  const erasable = versions.filter(
-    ({ path, bytes }) => bytes !== EMPTY_FILE_BYTES && streams.some((one) => isFileOf(one, path)),
+  const erasable = versions.filter((version) =>
+    streams.some((one) => isRemovable(one.stream_id, version)),
   );
   let untilMs = 0;
   await forEachAtOnce(erasable, async (version) => {
@@ -97,12 +100,4 @@ async function blockReservedFiles(
 /** Every stream that had this name. */
 function streamsNamed({ state }: Journal, name: string): StreamPosition[] {
   return state.streams.filter((stream) => stream.name === name || stream.super_stream === name);
-}
-
-function isFileOf({ stream_id: id }: StreamPosition, path: string): boolean {
-  return posix.basename(path).startsWith(id);
-}
-
-function countFiles(versions: readonly StoredVersion[]): number {
-  return new Set(versions.map(({ path }) => path)).size;
 }

@@ -7,6 +7,8 @@ import { createFolder, syncFolder } from '../../stores/embedded/sqlite/synced-fo
 import { asFields } from '../../wire/fields.ts';
 import {
   type ArchiveStore,
+  compareText,
+  DATA,
   folderOf,
   isHidden,
   type StoredVersion,
@@ -56,10 +58,15 @@ export class FolderStore implements ArchiveStore {
   }
 
   async *versions(folder: string): AsyncGenerator<StoredVersion> {
-    for (const entry of await this.#entries(folder)) {
+    const entries = await this.#entries(folder);
+    for (const entry of entries.sort((one, other) => compareText(one.name, other.name))) {
       const path = folder + entry.name;
-      if (entry.isDirectory()) yield* this.versions(`${path}/`);
-      else yield { path, bytes: (await lstat(join(this.#root, path))).size };
+      if (entry.isDirectory()) {
+        yield* this.versions(`${path}/`);
+      } else {
+        const stats = await unless(['ENOENT'], lstat(join(this.#root, path)));
+        if (stats) yield { path, bytes: stats.size };
+      }
     }
   }
 
@@ -67,16 +74,23 @@ export class FolderStore implements ArchiveStore {
     return Promise.resolve(undefined);
   }
 
-  async erase(folder: string, versions: readonly StoredVersion[]): Promise<void> {
+  async remove(versions: readonly Pick<StoredVersion, 'path'>[]): Promise<void> {
+    const paths = versions.map(({ path }) => path);
+    for (const path of paths) await rm(join(this.#root, path), { force: true });
+    const parents = new Set(paths.map(dirname));
+    // Another run may be removing the same files.
+    for (const parent of parents)
+      await unless(['ENOENT'], Promise.try(syncFolder, join(this.#root, parent)));
+    for (const emptied of [...parents, ...new Set(paths.map(folderOf))])
+      if (emptied.startsWith(DATA))
+        await unless(['ENOENT', 'ENOTEMPTY'], rmdir(join(this.#root, emptied)));
+  }
+
+  async removePartial(folder: string): Promise<void> {
     const partials = (await this.#entries(PARTIAL))
       .filter(({ name }) => name.startsWith(sha256(folder)))
-      .map(({ name }) => join(PARTIAL, name));
-    const files = [...partials, ...versions.map(({ path }) => path)];
-    for (const file of files) await rm(join(this.#root, file), { force: true });
-    for (const parent of new Set(files.map(dirname))) syncFolder(join(this.#root, parent));
-    const days = (await this.#entries(folder)).map(({ name }) => folder + name);
-    for (const emptied of [...days, folder])
-      await unless(['ENOENT', 'ENOTEMPTY', 'ENOTDIR'], rmdir(join(this.#root, emptied)));
+      .map(({ name }) => ({ path: join(PARTIAL, name) }));
+    await this.remove(partials);
   }
 
   async #entries(folder: string): Promise<Dirent[]> {

@@ -2,8 +2,10 @@
 import process from 'node:process';
 import { connect } from '../../client/connect.ts';
 import { warnOnConsole } from '../../client/shared/options.ts';
+import { plural } from '../../core/plural.ts';
 import { requireFunctionNode } from '../../system/function-node.ts';
 import { asFields } from '../../wire/fields.ts';
+import { type Expiry, parseMaxAge } from './expire-files.ts';
 import { openStore } from './open-store.ts';
 import { type ArchiveResult, runArchive } from './run-archive.ts';
 
@@ -16,6 +18,8 @@ export interface ArchiveOptions {
   readonly streams: string;
   /** `s3://BUCKET/PREFIX`, or a folder. */
   readonly destination: string;
+  /** Removes older files, such as `'1Y'`. A number is in milliseconds. Without it, nothing expires. */
+  readonly maxAge?: string | number | undefined;
 }
 
 export type ArchiveHandler = (
@@ -31,6 +35,7 @@ export function archiveHandler(options: ArchiveOptions): ArchiveHandler {
       throw new TypeError(
         `${field} is required and must be a string, as in { streams: 'audit.*', destination: 's3://bucket/audit' }`,
       );
+  const expiry = expiryOf(options);
   return async (_event, context) => {
     const leftMs = context.getRemainingTimeInMillis();
     const stop = new AbortController();
@@ -42,7 +47,7 @@ export function archiveHandler(options: ArchiveOptions): ArchiveHandler {
     try {
       const client = connect({ onRetry: () => signal.throwIfAborted() });
       const store = await openStore(options.destination, process.env);
-      const result = await runArchive({ client, store, pattern: options.streams, signal });
+      const result = await runArchive({ client, store, pattern: options.streams, signal, expiry });
       for (const warning of result.warnings) warnOnConsole(warning);
       if (!result.complete) warnOnConsole('the archive ran out of time; the next run continues');
       if (result.problems.length > 0) throw new Error(result.problems.join('\n'));
@@ -50,5 +55,20 @@ export function archiveHandler(options: ArchiveOptions): ArchiveHandler {
     } finally {
       clearTimeout(timer);
     }
+  };
+}
+
+/** A function has nobody to ask, so only the command can agree to a loss. */
+function expiryOf({ maxAge, destination, streams }: ArchiveOptions): Expiry | undefined {
+  if (maxAge === undefined) return undefined;
+  const parsed = parseMaxAge(maxAge);
+  if (parsed.kind === 'reject') throw new TypeError(`maxAge is invalid: ${parsed.reason}`);
+  return {
+    maxAgeMs: parsed.ms,
+    confirm(age, files) {
+      throw new Error(
+        `maxAge was not applied, because ${age} would remove ${plural(files, 'file')}; to confirm it, run: varve archive ${destination} --streams '${streams}' --max-age ${age}`,
+      );
+    },
   };
 }

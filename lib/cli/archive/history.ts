@@ -8,7 +8,7 @@ import {
   readManifests,
   type StreamPosition,
 } from './manifests.ts';
-import { type ArchiveStore, sha256 } from './stored-files.ts';
+import { type ArchiveStore, dayOfFile, sha256 } from './stored-files.ts';
 
 export interface Finding {
   readonly path: string;
@@ -27,6 +27,9 @@ export type Loss = Dated<LossDetails> & { readonly status: 'open' | 'accepted' |
 
 export type Erasure = Dated<{ readonly stream: string; readonly stream_id: string }>;
 
+/** A file may be absent if it has `expired`, or an operator has `accepted` its loss. */
+export type KnownFile = FileRecord & { readonly excuse: 'expired' | 'accepted' | undefined };
+
 /** Everything in it describes the manifests that `files` has read so far, newest first. */
 export class History {
   readonly findings: Finding[] = [];
@@ -37,6 +40,7 @@ export class History {
   newestDigest: string | null = null;
   readonly #store: ArchiveStore;
   readonly #erased = new Set<string>();
+  readonly #expiredBefore = new Map<string, string>();
   readonly #vanished = new Set<string>();
   readonly #acceptedThrough = new Map<string, number>();
   readonly #acceptedFiles = new Set<string>();
@@ -46,7 +50,7 @@ export class History {
   }
 
   /** The recorded files that were not erased. Call it once. */
-  async *files(newest: number, oldest = 1): AsyncGenerator<FileRecord> {
+  async *files(newest: number, oldest = 1): AsyncGenerator<KnownFile> {
     let expected: string | null | undefined;
     for await (const { number, bytes } of readManifests(this.#store, newest, oldest)) {
       const manifest = bytes && parseManifest(bytes);
@@ -56,24 +60,36 @@ export class History {
       expected = manifest?.previous_sha256;
       if (manifest === undefined) continue;
       this.newestDigest ??= digest;
-      // An erasure covers only what earlier manifests record.
-      const files = manifest.files.filter((file) => !this.isErased(file));
+      // A removal covers only what earlier manifests record.
+      const files = manifest.files
+        .filter((file) => !this.#isErased(file))
+        .map((file) => ({ ...file, excuse: this.#excuseFor(file) }));
       this.#note(manifest);
       yield* files;
     }
   }
 
-  /** Files without rows outlast an erasure. */
-  isErased({ stream_id: id, rows }: FileRecord): boolean {
-    return rows > 0 && this.#erased.has(id);
-  }
-
-  isAcceptedAsMissing({ path }: FileRecord): boolean {
-    return this.#acceptedFiles.has(path);
+  expects(file: FileRecord): boolean {
+    return !this.#isErased(file) && this.#excuseFor(file) === undefined;
   }
 
   reservedPaths(): string[] {
     return [...this.positions.values()].flatMap(({ reserved }) => reserved.map(({ path }) => path));
+  }
+
+  /** Files without rows outlast an erasure. */
+  #isErased({ stream_id: id, rows }: FileRecord): boolean {
+    return rows > 0 && this.#erased.has(id);
+  }
+
+  #excuseFor({ stream_id: id, path }: FileRecord): KnownFile['excuse'] {
+    if (this.#acceptedFiles.has(path)) return 'accepted';
+    return dayOfFile(path) < (this.#expiredBefore.get(id) ?? '') ? 'expired' : undefined;
+  }
+
+  #lossStatus(streamId: string, manifestNumber: number): Loss['status'] {
+    if (this.#erased.has(streamId)) return 'erased';
+    return manifestNumber <= (this.#acceptedThrough.get(streamId) ?? 0) ? 'accepted' : 'open';
   }
 
   #note(manifest: Manifest): void {
@@ -85,8 +101,7 @@ export class History {
   #noteEvent(event: ArchiveEvent, { number, written_at: time }: Manifest): void {
     const { stream, stream_id: id } = event;
     const subject = { stream, stream_id: id, recorded_at: time };
-    const isAccepted = number <= (this.#acceptedThrough.get(id) ?? 0);
-    const status = this.#erased.has(id) ? 'erased' : isAccepted ? 'accepted' : 'open';
+    const status = this.#lossStatus(id, number);
     if (event.kind === 'gap') {
       this.losses.push({ ...event, ...subject, status });
     } else if (event.kind === 'vanished') {
@@ -97,6 +112,9 @@ export class History {
     } else if (event.kind === 'erased') {
       this.#erased.add(id);
       this.erasures.push(subject);
+    } else if (event.kind === 'expired') {
+      if (event.before > (this.#expiredBefore.get(id) ?? ''))
+        this.#expiredBefore.set(id, event.before);
     } else if (event.kind === 'accepted') {
       this.#acceptedThrough.set(id, Math.max(event.through, this.#acceptedThrough.get(id) ?? 0));
       for (const path of event.missing_files) {

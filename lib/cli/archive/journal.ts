@@ -17,7 +17,7 @@ import {
   type StreamPosition,
   withDigest,
 } from './manifests.ts';
-import { type ArchiveStore, DATA, sha256 } from './stored-files.ts';
+import { type ArchiveStore, DATA, dayOfFile, sha256 } from './stored-files.ts';
 
 /** The whole state is saved once the manifests since its last copy are this many times as large. That bounds what a run loads. */
 const CHANGES_PER_STATE = 2;
@@ -66,6 +66,8 @@ export class Journal {
 
   recordFile(stream: StreamPosition, file: Omit<FileRecord, 'stream_id'>): void {
     stream.reserved = stream.reserved.filter(({ path }) => path !== file.path);
+    const day = dayOfFile(file.path);
+    if (stream.oldest_day !== undefined && day < stream.oldest_day) stream.oldest_day = day;
     this.#files.push({ ...file, stream_id: stream.stream_id });
   }
 

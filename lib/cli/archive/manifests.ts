@@ -38,6 +38,8 @@ export interface StreamPosition {
   /** The files that may or may not exist yet. */
   reserved: Reservation[];
   vanished?: true | undefined;
+  /** Nothing of the stream can expire before this day has passed the age. Absent until an expiry has listed its files. */
+  oldest_day?: string;
 }
 
 export type EventDetails =
@@ -51,6 +53,11 @@ export type EventDetails =
   | { readonly kind: 'vanished' }
   | { readonly kind: 'erased' }
   | {
+      readonly kind: 'expired';
+      /** The files of earlier days that earlier manifests record are removed, or will be once they have no lock. */
+      readonly before: string;
+    }
+  | {
       readonly kind: 'accepted';
       /** It covers the stream's gaps and vanishing in the manifests up to this number. */
       readonly through: number;
@@ -63,6 +70,8 @@ export interface ArchiveState {
   readonly streams: StreamPosition[];
   /** That of the first run's service. */
   store_id?: string;
+  /** The age that was last set. */
+  max_age_ms?: number;
   /** The `created_at` of the first run's newest stream. A later stream is expected from offset 0. */
   began_at?: number;
   /** The id of the last stream that a run began before its time ran out. */

@@ -4,6 +4,7 @@ import type { Client } from '../../client/connect.ts';
 import { ClientError } from '../../client/shared/client-error.ts';
 import { quote } from '../../core/quote.ts';
 import { describeLoss } from './describe-loss.ts';
+import { type Expiry, expireFiles } from './expire-files.ts';
 import { FileBatches, type Written } from './file-batches.ts';
 import { type Journal, withJournal } from './journal.ts';
 import type { ArchiveEvent, ArchiveState, Reservation, StreamPosition } from './manifests.ts';
@@ -28,6 +29,8 @@ interface RunOptions {
   readonly pattern: string;
   /** Ends the reading. What was read is still written. */
   readonly signal: AbortSignal;
+  /** Without it, nothing expires. */
+  readonly expiry?: Expiry | undefined;
 }
 
 export interface ArchiveResult {
@@ -35,6 +38,8 @@ export interface ArchiveResult {
   /** What this run has written. */
   readonly files: number;
   readonly messages: number;
+  /** The files that this run has removed because of their age. */
+  readonly expired: number;
   /** False if it stopped early. The next run continues. */
   readonly complete: boolean;
   /** Each of these fails the run. */
@@ -42,9 +47,14 @@ export interface ArchiveResult {
   readonly warnings: readonly string[];
 }
 
-export function runArchive(options: RunOptions): Promise<ArchiveResult> {
+export async function runArchive(options: RunOptions): Promise<ArchiveResult> {
+  const { store, signal, expiry } = options;
   const written = { files: 0, messages: 0 };
-  return withJournal(options.store, (journal) => new Pass(options, journal, written).run());
+  const result = await withJournal(store, (journal) => new Pass(options, journal, written).run());
+  if (expiry === undefined || !result.complete) return { ...result, expired: 0 };
+  const { expired, problems } = await expireFiles({ ...expiry, store, signal });
+  const complete = !signal.aborted;
+  return { ...result, expired, complete, problems: [...result.problems, ...problems] };
 }
 
 /** One attempt, which ends if another run overtakes it. */
@@ -66,7 +76,7 @@ class Pass {
     this.#source = { client: options.client, signal };
   }
 
-  async run(): Promise<ArchiveResult> {
+  async run(): Promise<Omit<ArchiveResult, 'expired'>> {
     const { state } = this.#journal;
     await requireOwnService(this.#options.client, state);
     const streams = await selectStreams(this.#options, state);

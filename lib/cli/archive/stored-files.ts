@@ -1,5 +1,7 @@
 /** What an archive needs of a folder or a bucket, and the paths that it uses there (SPEC AR3). */
 import { createHash } from 'node:crypto';
+import { posix } from 'node:path';
+import { EMPTY_FILE_BYTES } from './rows.ts';
 
 export interface StoredVersion {
   readonly path: string;
@@ -23,12 +25,13 @@ export interface ArchiveStore {
   digest(path: string): Promise<string | undefined>;
   /** The lowest path in the folder that starts with `start` and is not hidden. In a file system, that can be a subfolder. */
   first(folder: string, start?: string): Promise<string | undefined>;
-  /** Everything below the folder. Apart from delete markers, the versions of one path follow each other. */
+  /** Everything below the folder, in the order of the paths. */
   versions(folder: string): AsyncIterable<StoredVersion>;
   /** Throws if it cannot tell. */
   lockOf(version: StoredVersion): Promise<Lock | undefined>;
-  /** Removes these versions, and what interrupted writes to the folder have left. */
-  erase(folder: string, versions: readonly StoredVersion[]): Promise<void>;
+  remove(versions: readonly StoredVersion[]): Promise<void>;
+  /** Removes what interrupted writes to a stream's folder have left. That fails a write that is under way. */
+  removePartial(folder: string): Promise<void>;
 }
 
 export const DATA = 'data/';
@@ -73,8 +76,31 @@ interface FileStart {
   readonly timestamp: number;
 }
 
+/** In UTC, as `YYYY-MM-DD`. */
+export function dayAt(timestamp: number): string {
+  return new Date(timestamp).toISOString().slice(0, 'YYYY-MM-DD'.length);
+}
+
+/** Empty unless the path is in the folder of a day. */
+export function dayOfFile(path: string): string {
+  return /\/day=(\d{4}-\d\d-\d\d)\//.exec(path)?.[1] ?? '';
+}
+
+/** Whether an erasure or expiry of the stream covers this. A file without rows stays, because it blocks a suspended run. */
+export function isRemovable(streamId: string, { path, bytes }: StoredVersion): boolean {
+  return bytes !== EMPTY_FILE_BYTES && posix.basename(path).startsWith(streamId);
+}
+
+export function compareText(one: string, other: string): number {
+  return Number(one > other) - Number(one < other);
+}
+
+export function countFiles(versions: readonly StoredVersion[]): number {
+  return new Set(versions.map(({ path }) => path)).size;
+}
+
 export function filePath({ name, streamId, rollbacks, offset, timestamp }: FileStart): string {
-  const day = new Date(timestamp).toISOString().slice(0, 'YYYY-MM-DD'.length);
+  const day = dayAt(timestamp);
   const suffix = rollbacks > 0 ? `-r${rollbacks}` : '';
   return `${streamFolder(name)}day=${day}/${streamId}-${padded(offset)}${suffix}${EXTENSION}`;
 }

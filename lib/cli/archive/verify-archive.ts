@@ -1,4 +1,5 @@
 /** Compares an archive with its manifests (SPEC AR7, AR13). It counts files by stream, so that it need not remember each. */
+import { posix } from 'node:path';
 import { forEachAtOnce } from './at-once.ts';
 import { type Erasure, type Finding, History, type Loss } from './history.ts';
 import { type FileRecord, MANIFESTS, manifestNumber, newestNumber } from './manifests.ts';
@@ -13,6 +14,8 @@ export interface Verification {
   /** Vouches for every earlier manifest and file. */
   readonly newest_sha256: string | null;
   readonly findings: readonly Finding[];
+  /** What has passed the archive's age, and is gone. */
+  readonly expired: { readonly files: number; readonly messages: number };
   /** Both oldest first. */
   readonly losses: readonly Loss[];
   readonly erasures: readonly Erasure[];
@@ -29,20 +32,27 @@ export async function verifyArchive(store: ArchiveStore): Promise<Verification> 
   };
   for await (const path of pathsIn(store, MANIFESTS, findings))
     if (manifestNumber(path) === undefined) findings.push({ path, problem: 'added' });
-  for await (const path of pathsIn(store, DATA, findings)) count(path, 1);
+  /** The folders of days that have files. An expired file of any other day needs no request. */
+  const days = new Set<string>();
+  for await (const path of pathsIn(store, DATA, findings)) {
+    count(path, 1);
+    days.add(posix.dirname(path));
+  }
   const present = { files: 0, messages: 0 };
+  const expired = { files: 0, messages: 0 };
   const missing: FileRecord[] = [];
   await forEachAtOnce(history.files(manifests), async (file) => {
-    const { path, rows } = file;
-    const digest = await store.digest(path);
+    const { path, excuse } = file;
+    const isGone = excuse === 'expired' && !days.has(posix.dirname(path));
+    const digest = isGone ? undefined : await store.digest(path);
     if (digest === undefined) {
-      if (!history.isAcceptedAsMissing(file)) missing.push(file);
+      if (excuse === 'expired') addTo(expired, file);
+      if (excuse === undefined) missing.push(file);
       return;
     }
     if (digest !== file.sha256) findings.push({ path, problem: 'changed' });
     count(path, -1);
-    present.files++;
-    present.messages += rows;
+    addTo(present, file);
   });
   for (const { path } of await stillExpected(store, missing, manifests))
     findings.push({ path, problem: 'missing' });
@@ -54,9 +64,15 @@ export async function verifyArchive(store: ArchiveStore): Promise<Verification> 
     manifests,
     newest_sha256: history.newestDigest,
     findings,
+    expired,
     losses: history.losses.toReversed(),
     erasures: history.erasures.toReversed(),
   };
+}
+
+function addTo(total: { files: number; messages: number }, { rows }: FileRecord): void {
+  total.files++;
+  total.messages += rows;
 }
 
 /** Returns the number of the newest one. */
@@ -91,7 +107,7 @@ async function stillExpected(
   if (files.length === 0) return [];
   const later = new History(store);
   await Array.fromAsync(later.files(await newestNumber(store), number + 1));
-  return files.filter((file) => !later.isErased(file));
+  return files.filter((file) => later.expects(file));
 }
 
 /** Reads the manifests after the list, so that they include every file that a concurrent run has written. */

@@ -2,13 +2,14 @@
 
 import process from 'node:process';
 import { setFlagsFromString } from 'node:v8';
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { plural } from '../../core/plural.ts';
 import { quote } from '../../core/quote.ts';
 import { UsageError } from '../../core/usage-error.ts';
 import { acceptLoss } from '../archive/accept-loss.ts';
 import { describeLoss } from '../archive/describe-loss.ts';
 import { eraseStream } from '../archive/erase-stream.ts';
+import { type Expiry, parseMaxAge } from '../archive/expire-files.ts';
 import type { LossDetails } from '../archive/history.ts';
 import { openStore } from '../archive/open-store.ts';
 import { runArchive } from '../archive/run-archive.ts';
@@ -19,6 +20,7 @@ import type { Context } from '../shared/context.ts';
 
 interface Flags {
   readonly streams?: string;
+  readonly maxAge?: number;
   readonly verify?: boolean;
   readonly erase?: string;
   readonly acceptLoss?: string;
@@ -37,6 +39,11 @@ export function addArchive(program: Command, context: Context): void {
     .description('copy new messages to a folder or s3:// prefix, as files for DuckDB and Athena')
     .option('--streams <pattern>', 'the streams to archive; * matches any text', notAFlag)
     .addOption(
+      new Option('--max-age <duration>', 'with --streams, also remove older files of any stream')
+        .argParser(maxAgeMs)
+        .conflicts(['verify', 'erase', 'acceptLoss']),
+    )
+    .addOption(
       new Option('--verify', 'compare the files with their manifests').conflicts('streams'),
     )
     .addOption(
@@ -53,7 +60,7 @@ export function addArchive(program: Command, context: Context): void {
     .addHelpText(
       'after',
       examples(
-        "archive s3://my-archive/audit --streams 'audit.*' --stage prod",
+        "archive s3://my-archive/audit --streams 'audit.*' --max-age 1Y --stage prod",
         'archive ./archive --verify',
         'archive ./archive --erase audit.acme',
       ),
@@ -61,7 +68,11 @@ export function addArchive(program: Command, context: Context): void {
     .action(async (destination: string, flags: Flags) => {
       const { streams, verify, erase, yes } = flags;
       const store = await openStore(destination, context.host.env, context.stage?.region);
-      if (streams !== undefined) await archive(context, store, streams);
+      if (streams !== undefined)
+        await archive(context, store, {
+          pattern: streams,
+          expiry: expiryOf(context, destination, flags),
+        });
       else if (verify) await verifyFiles(context, store);
       else if (erase !== undefined)
         await eraseFiles(context, store, { name: erase, destination, yes });
@@ -72,17 +83,45 @@ export function addArchive(program: Command, context: Context): void {
     });
 }
 
-async function archive(context: Context, store: ArchiveStore, pattern: string): Promise<void> {
+function maxAgeMs(text: string): number {
+  const parsed = parseMaxAge(text);
+  if (parsed.kind === 'reject') throw new InvalidArgumentError(parsed.reason);
+  return parsed.ms;
+}
+
+function expiryOf(
+  context: Context,
+  destination: string,
+  { maxAge, yes }: Flags,
+): Expiry | undefined {
+  if (maxAge === undefined) return undefined;
+  return {
+    maxAgeMs: maxAge,
+    confirm: (age, files) =>
+      askFirst(
+        context,
+        `An age of ${age} removes ${plural(files, 'file')} from ${destination} for good. Set it?`,
+        { yes, action: `set the age ${age}, which removes ${plural(files, 'file')}` },
+      ),
+  };
+}
+
+async function archive(
+  context: Context,
+  store: ArchiveStore,
+  { pattern, expiry }: { readonly pattern: string; readonly expiry: Expiry | undefined },
+): Promise<void> {
   // Each page outlives a collection, so V8 would grow its young generation by over 100 MiB.
   if (context.host === process) setFlagsFromString('--semi-space-growth-factor=1');
   const signal = context.interrupt();
   const client = context.connect(undefined, signal);
-  const result = await runArchive({ client, store, pattern, signal });
-  const { messages, files, streams, problems } = result;
+  const result = await runArchive({ client, store, pattern, signal, expiry });
+  const { messages, files, streams, expired, problems } = result;
+  const removal = expired > 0 ? `, and removed ${plural(expired, 'expired file')}` : '';
   for (const warning of result.warnings) context.warn(`warning: ${warning}`);
   await context.print(
     result,
-    `archived ${plural(messages, 'message')} of ${plural(streams, 'stream')} in ${plural(files, 'new file')}`,
+    `archived ${plural(messages, 'message')} of ${plural(streams, 'stream')} in ${plural(files, 'new file')}${removal}`,
   );
   for (const problem of problems) context.warn(problem);
   if (!result.complete) throw new Error('interrupted; run the same command to continue');
@@ -91,7 +130,7 @@ async function archive(context: Context, store: ArchiveStore, pattern: string): 
 
 async function verifyFiles(context: Context, store: ArchiveStore): Promise<void> {
   const result = await verifyArchive(store);
-  const { files, messages, manifests, unfinished, findings, losses, erasures } = result;
+  const { files, messages, manifests, unfinished, findings, expired, losses, erasures } = result;
   if (unfinished > 0)
     context.warn(
       `not checked: ${plural(unfinished, 'file')} that a run has reserved and not yet recorded`,
@@ -102,6 +141,10 @@ async function verifyFiles(context: Context, store: ArchiveStore): Promise<void>
     ...losses.map((loss) => `${loss.status} loss: ${describeLoss(loss)} (${loss.recorded_at})`),
     ...erasures.map((erasure) => `erased: ${quote(erasure.stream)} (${erasure.recorded_at})`),
   ];
+  if (expired.files > 0)
+    lines.push(
+      `expired: ${plural(expired.messages, 'message')} in ${plural(expired.files, 'file')}`,
+    );
   if (findings.length + open === 0)
     lines.push(
       `verified ${plural(messages, 'message')} in ${plural(files, 'file')}; manifest ${manifests} has the SHA-256 ${result.newest_sha256}`,
@@ -125,7 +168,7 @@ async function accept(
 ): Promise<void> {
   const confirm = async (losses: readonly LossDetails[]): Promise<void> => {
     for (const loss of losses) context.warn(describeLoss(loss));
-    await askFirst(context, 'Accept this for good?', { yes, verb: 'accept' });
+    await askFirst(context, 'Accept this for good?', { yes, action: 'accept' });
   };
   const losses = await acceptLoss({ store, pattern, confirm });
   await context.print({ losses }, `accepted losses in ${plural(losses.length, 'place')}`);
@@ -134,12 +177,10 @@ async function accept(
 async function askFirst(
   context: Context,
   question: string,
-  { yes, verb }: { readonly yes: boolean | undefined; readonly verb: string },
+  { yes, action }: { readonly yes: boolean | undefined; readonly action: string },
 ): Promise<void> {
   if (!yes && !context.asks(yes))
-    throw new UsageError(
-      `nothing was changed, because there is no terminal to ask on; add --yes to ${verb}`,
-    );
+    throw new UsageError(`there is no terminal to ask on; add --yes to ${action}`);
   await context.ask(question, yes);
 }
 
@@ -152,7 +193,7 @@ async function eraseFiles(
     askFirst(
       context,
       `${quote(name)} does not exist on ${context.target}. Erase its ${plural(files, 'file')} from ${destination} for good?`,
-      { yes, verb: 'erase' },
+      { yes, action: 'erase' },
     );
   const files = await eraseStream({ client: context.client, store, name, confirm });
   await context.print({ stream: name, files }, `erased ${plural(files, 'file')} of ${name}`);

@@ -44,6 +44,9 @@ export async function followAuditGuide({ at, sh, url }) {
   const rows = await query();
   expect([rows[0], total(rows)]).toEqual([['audit.tenant-0', 2_400, 600], 10_000]);
 
+  await follow('Expiry');
+  expect(total(await query())).toBe(10_000);
+
   await follow('Evidence');
   const folder = at(project, 'archive/data/stream=audit.tenant-0');
   const name = readdirSync(folder, { recursive: true }).find((one) => one.endsWith('.gz'));
