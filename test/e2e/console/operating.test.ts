@@ -25,7 +25,7 @@ test('the header and a dialog name the service, also through varve console', asy
   }
 });
 
-test('rewinds a consumer with its warning, and refuses an offset past the end', async ({
+test('rewinds a consumer, and refuses an offset past the end', async ({
   page,
   url,
   varve,
@@ -36,7 +36,7 @@ test('rewinds a consumer with its warning, and refuses an offset past the end', 
   await page.goto(`${url}/#/streams/orders/readers`);
 
   await act(page, 'Seek', { 'Offset or time': 'first' });
-  await textOf(page.locator('.toast')).toMatch(/Moved audit to offset 0.*overwrite this rewind/);
+  await textOf(page.locator('.toast')).toBe('Moved audit to offset 0.');
   await textOf(region(page, 'Consumers')).toMatch(/audit\s+0\s+2/);
   await audit(page, 'consumers');
 
