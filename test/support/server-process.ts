@@ -8,7 +8,7 @@ export const SERVER_ENTRY =
   fileURLToPath(new URL('../../lib/server/server.ts', import.meta.url));
 const START_MS_MAX = 50_000;
 
-const REMOVAL_LINES = /^.*"event":"(?:removal|erasure_waits|stream_erased)".*\n/gm;
+const REMOVAL_LINES = /^.*"event":"(?:removal|stream_erased)".*\n/gm;
 
 export interface ServerProcess {
   /** `http://127.0.0.1:PORT` */

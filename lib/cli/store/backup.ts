@@ -50,6 +50,10 @@ export async function runBackup({
       `use an intact backup, or accept the loss with varve audit --skip-damaged --data ${data}`,
     );
   for (const problem of problems) process.stderr.write(`varve: ${printable(problem)}\n`);
+  if (result.fragments_possible)
+    process.stderr.write(
+      `warning: the copy is whole, but can have fragments of erased messages; to remove them, ${printable(to)} needs room for two more copies of varve.db\n`,
+    );
   return problems.length === 0 ? 0 : 1;
 }
 

@@ -12,7 +12,7 @@ import { isDiskFull } from '../../ports/store-error.ts';
 import type { StoreDependencies, StorePorts } from '../../ports/store-ports.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import { DelayedCounter } from './delayed/count-delayed.ts';
-import { DelayedRows, DelayedTable } from './delayed/delayed-table.ts';
+import { DelayedTable } from './delayed/delayed-table.ts';
 import { DelayedScanner } from './delayed/scan-delayed.ts';
 import { ExchangeReader } from './exchanges/exchange-reader.ts';
 import { GroupHolders } from './groups/group-holders.ts';
@@ -264,21 +264,6 @@ function openUptime(
   return new FolderUptime({ stored, writer, clock, pauseMsMax, checkSpace: packing?.checkSpace });
 }
 
-function openEraser(
-  { reading, writer }: Pick<StoreParts, 'reading' | 'writer'>,
-  { clock, telemetry }: MemoryOptions,
-): Eraser {
-  const delayed = new DelayedRows(reading);
-  const hasDelayedOrphans = () => delayed.hasOrphans();
-  return new Eraser({
-    table: new ErasureTable(reading),
-    writer,
-    clock,
-    telemetry,
-    hasDelayedOrphans,
-  });
-}
-
 function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedStore {
   const { clock, telemetry } = options;
   const { sweeper, latest, reading, packing, resources } = dependencies;
@@ -300,7 +285,7 @@ function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedSto
       clock,
       telemetry,
       packing,
-      eraser: packing && openEraser({ reading, writer }, options),
+      eraser: packing && new Eraser({ table: new ErasureTable(reading), writer, telemetry }),
       removed: () => reader.clearCaches(),
       changed: (stream) => {
         latest.invalidate();

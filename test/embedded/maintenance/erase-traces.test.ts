@@ -1,15 +1,14 @@
-/** What a deleted stream leaves in a running folder, and in its backups. */
+/** What a deletion or a purge leaves in a running folder, and in its backups. */
+import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, onTestFinished, test } from 'vitest';
 import { openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import { openFolderAudit } from '../../../lib/stores/embedded/maintenance/audit-folder.ts';
 import { copyStore } from '../../../lib/stores/embedded/maintenance/copy-store.ts';
-import { Eraser } from '../../../lib/stores/embedded/maintenance/erase-traces.ts';
-import {
-  EARLIER_STREAMS,
-  ErasureTable,
-} from '../../../lib/stores/embedded/maintenance/erasure-table.ts';
+import { REWRITTEN_BYTES_MAX } from '../../../lib/stores/embedded/maintenance/erase-traces.ts';
+import { ErasureTable } from '../../../lib/stores/embedded/maintenance/erasure-table.ts';
 import { createLocalWaker } from '../../../lib/system/local-waker.ts';
 import { createApi } from '../../support/api.ts';
 import { all, clientOf } from '../../support/client/client-api.ts';
@@ -18,8 +17,6 @@ import { range } from '../../support/read/read-steps.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { waitForSweep } from '../../support/wait-for-sweep.ts';
-
-const GIB = 1024 ** 3;
 
 function newFolder(): string {
   const folder = temporaryFolder();
@@ -79,7 +76,7 @@ test('FD50: a running folder and its next backup hold nothing of a deleted strea
     await waitForSweep(folder);
     await api.maintain();
     await api.maintain();
-    expect([name, tracesIn(folder, name), erased.splice(0)]).toEqual([name, 0, [{ stream_id }]]);
+    expect([name, tracesIn(folder, name), erased.splice(0)]).toEqual([name, 0, [{ stream_id, fragments_possible: false }]]);
   }
   const backup = newFolder();
   await copyStore(folder, backup);
@@ -111,98 +108,159 @@ test('FD50: an erasure waits for a backup, outlasts a restart, and is made in a 
   expect([tracesIn(folder, 'a'), erased.length]).toEqual([0, 1]);
 }, 120_000);
 
-test('FD51: a folder of an earlier release loses its traces once, after it has opened', async () => {
+/** Makes the database too large for a rewrite. */
+async function enlarge(client) {
+  await client.stream('large').declare();
+  for (let bytes = 0; bytes <= REWRITTEN_BYTES_MAX; bytes += 1_000_000)
+    await client.stream('large').publish({ body: randomBytes(1_000_000) });
+}
+
+/** It cannot be compressed, and has its marks in pages of their own, which SQLite has no reason to move. */
+function largeMessage(mark) {
+  const marked = () => [randomBytes(15_000), Buffer.from(`<${mark}>`)];
+  return { body: Buffer.concat([...marked(), ...marked(), randomBytes(15_000)]) };
+}
+
+const REMOVALS = {
+  async 'a deleted stream'(client) {
+    await client.stream('s').declare();
+    await client.stream('s').publish(largeMessage('gone'));
+    await client.stream('s').delete();
+  },
+  async 'a deleted queue'(client) {
+    await client.queue('q').declare();
+    await client.queue('q').publish(largeMessage('gone'));
+    await client.queue('q').delete();
+  },
+  async 'a purged stream that gets further messages'(client) {
+    await client.stream('s').declare();
+    await client.stream('s').publish(largeMessage('gone'));
+    await client.stream('s').purge();
+    await client.stream('s').publish({ text: 'later' });
+  },
+  async 'a purged queue that gets further messages'(client, api) {
+    await client.queue('q').declare();
+    await client.queue('q').publish(largeMessage('gone'));
+    await client.queue('q').purge();
+    await client.queue('q').publish({ text: 'later' });
+    await checkQueues(api);
+  },
+};
+
+async function checkQueues(api) {
+  await api.clock.advance(10_000);
+  await api.expire();
+}
+
+test.for(Object.keys(REMOVALS))('FD50: a large folder keeps nothing of %s', async (name) => {
+  const folder = newFolder();
+  const { api, client } = await openApi(folder);
+  await enlarge(client);
+
+  await REMOVALS[name](client, api);
+  await waitForSweep(folder);
+  expect(tracesIn(folder, 'gone')).toBeGreaterThan(0);
+  await api.maintain();
+
+  expect(tracesIn(folder, 'gone')).toBe(0);
+});
+
+test('FD50: the purged messages of a queue are erased once its earlier ones are settled', async () => {
+  const folder = newFolder();
+  const { api, client } = await openApi(folder);
+  const queue = client.queue('q');
+  await queue.declare({ lease: '1h' });
+  await queue.publish({ text: '<leased>' });
+  const claim = await queue.receive({ max: 1 });
+  await queue.publish(largeMessage('gone'));
+  await queue.purge();
+  await queue.publish({ text: '<later>' });
+  async function traces() {
+    for (const _ of range(0, 4)) await checkQueues(api);
+    await waitForSweep(folder);
+    await api.maintain();
+    return ['leased', 'gone', 'later'].map((mark) => tracesIn(folder, mark) > 0);
+  }
+
+  expect(await traces()).toEqual([true, true, true]);
+  await claim.ack();
+  expect(await traces()).toEqual([false, false, true]);
+});
+
+test('FD50: an erasure waits only for its own rows', async () => {
   const folder = newFolder();
   await (await openApi(folder)).api.close();
-  {
-    using database = new DatabaseSync(join(folder, 'varve.db'));
-    database.exec(`INSERT INTO run VALUES (9, 0, 1, 0, x'', CAST('<old>' AS BLOB)),
-      (9, 1, 2, 0, x'', x''); DELETE FROM run WHERE base = 0; DELETE FROM mqtt_item`);
+  using database = new DatabaseSync(join(folder, 'varve.db'));
+  const table = new ErasureTable(database);
+  for (const stream of [1, 2, 3, 4]) table.add({ stream, below: 5 });
+  database.exec(`INSERT INTO removal VALUES (1, 'deleted', 0, 9);
+    INSERT INTO run VALUES (2, 4, 5, 0, x'', x''), (4, 4, 6, 0, x'', x'');
+    INSERT INTO piece VALUES (3, 0, 5, 0, 0)`);
+
+  expect(table.due()).toEqual([{ stream: 4, below: 5 }]);
+});
+
+/** As SQLite leaves it without `secure_delete`: in a page that is in use, and in free pages. */
+function leaveTraces(folder, sql = '') {
+  using database = new DatabaseSync(join(folder, 'varve.db'));
+  const insert = database.prepare("INSERT INTO run VALUES (99, ?, 0, 0, x'', CAST(? AS BLOB))");
+  insert.run(0, '<fragment>');
+  insert.run(1, '');
+  insert.run(2, `${' '.repeat(20_000)}<free>${' '.repeat(20_000)}`);
+  database.exec(`DELETE FROM run WHERE stream = 99 AND base <> 1; ${sql}`);
+}
+
+async function largeStoppedFolder(): Promise<string> {
+  const folder = newFolder();
+  const { api, client } = await openApi(folder);
+  await enlarge(client);
+  await api.close();
+  return folder;
+}
+
+test('FD51: a large folder is not rewritten and says so, but its backup is', async () => {
+  const folder = await largeStoppedFolder();
+  leaveTraces(folder);
+  const { api, client, erased } = await openApi(folder);
+  const { stream_id } = await client.stream('s').declare();
+  await client.stream('s').delete();
+  await waitForSweep(folder);
+  await api.maintain();
+  const backup = newFolder();
+  await copyStore(folder, backup);
+
+  expect(erased).toEqual([{ stream_id, fragments_possible: true }]);
+  expect([tracesIn(folder, 'fragment'), tracesIn(backup, 'fragment')]).toEqual([1, 0]);
+});
+
+test('FD51: a repair rewrites a folder only while no server uses it', async () => {
+  const folder = await largeStoppedFolder();
+  leaveTraces(folder);
+  async function repair() {
+    const { audit, close } = openFolderAudit(folder, createManualClock(0));
+    const lines = await Array.fromAsync(audit.repair());
+    close();
+    return [lines.at(-1), tracesIn(folder, 'fragment')];
   }
+  const { api } = await openApi(folder);
+
+  expect(await repair()).toEqual([expect.stringMatching(/^did not rewrite/), 1]);
+  await api.close();
+  expect(await repair()).toEqual([expect.stringMatching(/^rewrote/), 0]);
+});
+
+test('FD51: a folder of format 18 loses its free pages, and finishes its erasures', async () => {
+  const folder = await largeStoppedFolder();
+  leaveTraces(
+    folder,
+    `DROP TABLE erasure; ALTER TABLE idempotency_key DROP digest; ALTER TABLE consumer DROP selection;
+     INSERT INTO mqtt_item VALUES ('erasure', 'old', '', x''); PRAGMA user_version = 18`,
+  );
   const { api, erased } = await openApi(folder);
-  expect(tracesIn(folder, 'old')).toBe(1);
+  expect(tracesIn(folder, 'free')).toBe(1);
 
   await api.maintain();
 
-  expect([tracesIn(folder, 'old'), erased]).toEqual([0, []]);
-  using database = new DatabaseSync(join(folder, 'varve.db'), { readOnly: true });
-  expect(database.prepare('SELECT kind FROM mqtt_item').all()).toEqual([{ kind: 'erased' }]);
-}, 120_000);
-
-function openEraser(disk) {
-  const clock = createManualClock(0);
-  const [calls, lines] = [[], []];
-  const eraser = new Eraser({
-    table: {
-      due: () => [disk.due ?? 'id'],
-      usedBytes: () => disk.bytes,
-      hasRoom: () => disk.hasRoom,
-      progress: () => disk.progress,
-    },
-    writer: {
-      async call(method) {
-        calls.push(method);
-        if (method === 'rewrite') await clock.advance(1_000);
-        return method !== 'releaseAllPages';
-      },
-    },
-    clock,
-    telemetry: { info: (event, { reason }) => lines.push(reason ?? event) },
-    hasDelayedOrphans: () => false,
-  });
-  const runAfter = async (ms) => {
-    await clock.advance(ms);
-    await eraser.run(new AbortController().signal);
-    return calls.splice(0);
-  };
-  return { runAfter, lines };
-}
-
-const RELEASE = ['releaseAllPages', 'truncateLog'];
-const REWRITE = ['rewrite', 'finishErasure'];
-
-test('FD51: without room, only the free pages are released', async () => {
-  const disk = { bytes: 1, hasRoom: false, progress: 0 };
-  const { runAfter, lines } = openEraser(disk);
-
-  expect([await runAfter(0), await runAfter(60_000)]).toEqual([RELEASE, []]);
-  disk.hasRoom = true;
-
-  expect(await runAfter(0)).toEqual(REWRITE);
-  expect(lines).toEqual(['disk_space', 'stream_erased']);
-});
-
-test('FD51: a large database is rewritten in a pause that grows with it, and not again at once', async () => {
-  const disk = { bytes: GIB, hasRoom: true, progress: 0 };
-  const { runAfter, lines } = openEraser(disk);
-
-  expect(await runAfter(0)).toEqual(RELEASE);
-  disk.progress++;
-  expect([await runAfter(80_000), await runAfter(79_000)]).toEqual([[], []]);
-  expect(await runAfter(1_000)).toEqual(REWRITE);
-  expect(lines).toEqual(['traffic', 'stream_erased']);
-  expect([await runAfter(10_000), await runAfter(40_000)]).toEqual([[], REWRITE]);
-});
-
-test('FD51: workers that drain a backlog are no pause, but idle ones are', async () => {
-  const folder = newFolder();
-  const { api } = await openApi(folder);
-  await api.call('PUT /v1/queues/q', { body: {} });
-  await api.call('POST /v1/queues/q/messages', { body: { messages: [{ text: 'job' }] } });
-  using database = new DatabaseSync(join(folder, 'varve.db'), { readOnly: true });
-  const table = new ErasureTable(database);
-  const isProgress = async () => {
-    const before = table.progress();
-    await api.call('POST /v1/queues/q/receive', { body: {} });
-    return table.progress() !== before;
-  };
-
-  expect([await isProgress(), await isProgress()]).toEqual([true, false]);
-});
-
-test('FD51: a busy folder of an earlier release loses its free pages, and logs that it waits', async () => {
-  const disk = { due: EARLIER_STREAMS, bytes: GIB, hasRoom: true, progress: 0 };
-  const { runAfter, lines } = openEraser(disk);
-
-  expect([await runAfter(0), await runAfter(0), lines]).toEqual([RELEASE, [], ['traffic']]);
+  expect(tracesIn(folder, 'free')).toBe(0);
+  expect(erased).toEqual([{ stream_id: 'old', fragments_possible: true }]);
 });

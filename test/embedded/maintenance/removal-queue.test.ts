@@ -49,7 +49,7 @@ function openStore() {
 }
 
 describe('trimmed data', () => {
-  test('T11: is removed by whole segments, never from a partly retained one', () => {
+  test('T11: is removed by whole runs, never from a partly retained one', () => {
     const store = openStore();
     // Segments [0, 4), [4, 8), [8, 10) of runs of two messages.
     const settings = { segment_max_bytes: 8 };
@@ -61,9 +61,9 @@ describe('trimmed data', () => {
       return store.bases();
     };
 
-    expect(basesAfter(3)).toEqual([0, 2, 4, 6, 8]);
+    expect(basesAfter(3)).toEqual([2, 4, 6, 8]);
     expect(basesAfter(4)).toEqual([4, 6, 8]);
-    expect(basesAfter(7)).toEqual([4, 6, 8]);
+    expect(basesAfter(7)).toEqual([6, 8]);
     expect(basesAfter(9)).toEqual([8]);
     expect(store.rows()).toEqual([1, 1, 1, 0]);
     expect(basesAfter(10)).toEqual([]);

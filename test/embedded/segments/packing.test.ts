@@ -85,6 +85,37 @@ describe('a packed segment', () => {
     expect(files.finished).toEqual([0, 1]);
   });
 
+  test('FD50: a trim that passes the packer is no damage, and the rest is packed later', () => {
+    const store = openStore();
+    store.create({ segment_max_bytes: 4 * MIB });
+    for (let n = 0; n < 5; n++)
+      store.writer.commit([{ stream: S, batch: batchOf(noise(MIB)), timeMs: n }]);
+    const freeBuffers = () => {
+      store.writer.trim(S_ID, at(2));
+      store.sweepAll();
+    };
+    const files = new SegmentFiles(store.folder);
+    const packer = new SegmentPacker(store.database, { files, pieceBytes: MIB, freeBuffers });
+
+    expect(packer.pack({ stream: 1, first: 0, end: 4 })).toBeUndefined();
+    expect(store.packAll()).toBe(1);
+    expect(bases(read(store, 2))).toEqual([2, 3, 4]);
+  });
+
+  test('FD50: a trim removes the files that it passes, and keeps the one that it enters', () => {
+    const store = openStore(2 * MIB);
+    store.create({ segment_max_bytes: 4 * MIB });
+    for (let n = 0; n < 5; n++)
+      store.writer.commit([{ stream: S, batch: batchOf(noise(MIB)), timeMs: n }]);
+    store.packAll();
+
+    store.writer.trim(S_ID, at(3));
+    store.sweepAll();
+
+    expect(readdirSync(join(store.folder, 'segments/1')).map((name) => name.at(-1))).toEqual(['4']);
+    expect(bases(read(store, 3))).toEqual([3, 4]);
+  });
+
   test('T2: reads the same at every step of removing its runs', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 6_000 });

@@ -165,10 +165,6 @@ export class DelayedRows {
     return count;
   }
 
-  hasOrphans(): boolean {
-    return this.#orphans.get() !== undefined;
-  }
-
   /** Returns the ids that it could not cancel: the message or its target no longer exists, or its fan-out has begun. */
   cancel(ids: readonly DelayedId[]): readonly DelayedId[] {
     return ids.filter((id) => this.#deleteLiving.run(encodeDelayedId(id)).changes === 0);

@@ -34,6 +34,7 @@ import { planCut, rowsBelow } from '../../../core/groups/row-moves.ts';
 import { offset } from '../../../core/log/ids.ts';
 import { encodeTarget } from '../../../core/push/parse-target.ts';
 import type { PushStatus } from '../../../core/push/push-status.ts';
+import { isQueueId } from '../../../core/queues/queue.ts';
 import type {
   ChangeOutcome,
   CreateGroupOutcome,
@@ -45,6 +46,7 @@ import type {
 } from '../../../ports/groups.ts';
 import type { TargetChange } from '../../../ports/push.ts';
 import { encodePushStatus } from '../../format/push-status.ts';
+import type { Erasure } from '../maintenance/erasure-table.ts';
 import type { RemovalQueue } from '../maintenance/removal-queue.ts';
 import { textOf } from '../sqlite/row-values.ts';
 import { transact } from '../sqlite/transaction.ts';
@@ -67,6 +69,7 @@ interface Changed {
 export class GroupWriter {
   readonly #database: DatabaseSync;
   readonly #removals: RemovalQueue;
+  readonly #erase: (erasure: Erasure) => void;
   readonly #groups: GroupTable;
   readonly #streams: StreamTable;
   readonly #rows: DeliveryRows;
@@ -82,7 +85,8 @@ export class GroupWriter {
   readonly #name: StatementSync;
   readonly #saveLane: StatementSync;
 
-  constructor(database: DatabaseSync, removals: RemovalQueue) {
+  constructor(database: DatabaseSync, removals: RemovalQueue, erase: (erasure: Erasure) => void) {
+    this.#erase = erase;
     this.#database = database;
     this.#removals = removals;
     this.#groups = new GroupTable(database);
@@ -233,7 +237,14 @@ export class GroupWriter {
     for (const one of rows) this.#rows.change(no, one);
     for (const [index, lane] of lanes) this.#saveLane.run(no, index, encodeState(lane));
     changed.set(group.groupId, { found, state: changedState(state, change, found.state) });
+    if (change.isRequested && isQueueId(group.streamId)) this.#eraseOnceSettled(group);
     return 'done';
+  }
+
+  /** A queue is trimmed only up to its oldest unsettled message. */
+  #eraseOnceSettled({ streamId }: GroupKey): void {
+    const queue = this.#streams.byId(streamId);
+    if (queue) this.#erase({ stream: queue.no, below: queue.state.next });
   }
 
   #holdsRow(no: number, { before, after }: RowChange): boolean {

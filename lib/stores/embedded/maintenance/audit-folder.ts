@@ -1,6 +1,6 @@
 /**
  * Audits a folder, even while a server uses it. Runs SQLite's integrity check, reads every retained message and looks
- * for unreferenced files. Opens the database for writing only to skip damage or mark a restore.
+ * for unreferenced files. Opens the database for writing only to skip damage or to repair.
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,9 +12,12 @@ import { PieceTable } from '../segments/piece-table.ts';
 import { type SegmentFile, SegmentFiles } from '../segments/segment-files.ts';
 import { addSkipped } from '../segments/skipped-table.ts';
 import { openDatabase, openForAudit } from '../sqlite/database.ts';
+import { FolderError } from '../sqlite/folder-error.ts';
+import { lockFolder } from '../sqlite/folder-lock.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { markRestored } from '../streams/restore-mark.ts';
 import { auditRecords } from './audit-records.ts';
+import { ErasureTable } from './erasure-table.ts';
 import { checkDatabase, type DamageWatcher, MessageVerifier } from './verify-messages.ts';
 
 /** A newer file may belong to a segment that is still being packed. */
@@ -37,6 +40,7 @@ export function openFolderAudit(folder: string, clock: Pick<Clock, 'nowMs'>): Fo
       async *repair() {
         write(location, markRestored);
         yield 'marked the folder as restored; from the next start, new messages and claims get new ids';
+        yield rewrite(folder);
       },
       async run(watcher, signal, only) {
         const { found, skipped, progress } = watcher;
@@ -61,6 +65,24 @@ function write(location: string, change: (database: DatabaseSync) => void): void
   using database = openDatabase(location);
   database.exec(`PRAGMA busy_timeout = ${BUSY_WAIT_MS}`);
   transact(database, () => change(database));
+}
+
+/** Removes the fragments of erased messages (SPEC FD51), and says what it did. */
+function rewrite(folder: string): string {
+  using locks = new DisposableStack();
+  try {
+    locks.adopt(lockFolder(folder), (lock) => lock.release());
+  } catch (error) {
+    if (error instanceof FolderError) return `did not rewrite varve.db: ${error.message}`;
+    throw error;
+  }
+  using database = openDatabase(join(folder, 'varve.db'));
+  const erasures = new ErasureTable(database);
+  if (!erasures.hasRoom()) return 'did not rewrite varve.db, which needs room for two copies of it';
+  erasures.rewrite();
+  return erasures.finish([])
+    ? 'rewrote varve.db, which now has no fragments of erased messages'
+    : 'did not finish the rewrite of varve.db, because another program is reading it';
 }
 
 interface AuditedFiles {

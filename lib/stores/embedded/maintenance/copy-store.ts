@@ -24,10 +24,9 @@ import { SCOPE_PREFIX } from '../../../core/delayed/delayed-message.ts';
 import { isCorrupt } from '../../../ports/store-error.ts';
 import { markFiles, neededPieces, requireOwnFiles, surveyFiles } from '../segments/file-survey.ts';
 import { isMissing, SegmentFiles } from '../segments/segment-files.ts';
-import { FLUSH_DRIVE, openForCopy, pragma } from '../sqlite/database.ts';
+import { FLUSH_DRIVE, openForCopy } from '../sqlite/database.ts';
 import { FolderError } from '../sqlite/folder-error.ts';
 import { integerOf } from '../sqlite/row-values.ts';
-import { FORMAT_VERSION } from '../sqlite/schema.ts';
 import { isDamage } from '../sqlite/sqlite-error.ts';
 import { createFolder, syncFolder } from '../sqlite/synced-folder.ts';
 import { markRestored } from '../streams/restore-mark.ts';
@@ -46,6 +45,8 @@ export interface CopyResult {
   readonly messages: number;
   /** Files that the source needs but does not have. */
   readonly missing: readonly string[];
+  /** Set if the copy was not rewritten, for lack of room. */
+  readonly fragments_possible?: true;
   /** Describes the damage in the copy, if there is any. */
   readonly damaged?: readonly string[];
   /** Files of the source, if any, that its database cannot account for. They are not copied. */
@@ -73,7 +74,9 @@ export async function copyStore(
     options.signal?.throwIfAborted();
     for (const name of ['segments', DATABASE]) {
       if (existsSync(join(staging, name))) renameSync(join(staging, name), join(to, name));
+      // A rename between two folders is durable only when both are synced.
       syncFolder(to);
+      syncFolder(staging);
     }
     return {
       ...result,
@@ -85,16 +88,17 @@ export async function copyStore(
   }
 }
 
-/** A busy server may not have rewritten its database yet, but a copy has no writers to hold up (SPEC FD50). */
-function eraseTraces(copy: DatabaseSync): void {
-  if (pragma(copy, 'user_version') !== FORMAT_VERSION) return;
+/** A server rewrites only a small database, but a copy has no writers to hold up (SPEC FD51). Returns false if there is no room. */
+function eraseTraces(copy: DatabaseSync): boolean {
   const erasures = new ErasureTable(copy);
+  if (!erasures.hasRoom()) return false;
   try {
-    if (erasures.due().length > 0 && erasures.hasRoom()) erasures.rewrite();
+    erasures.rewrite();
   } catch (error) {
     // The check of the copy reports damage.
     if (!isCorrupt(error) && !isDamage(error)) throw error;
   }
+  return true;
 }
 
 /** Ties the files to the database, and returns the damage in both. */
@@ -204,14 +208,14 @@ class StoreCopy {
     }
   }
 
-  async #copyDatabase(): Promise<Pick<CopyResult, 'streams' | 'messages'>> {
+  async #copyDatabase(): Promise<Pick<CopyResult, 'streams' | 'messages' | 'fragments_possible'>> {
     const path = join(this.#options.to, DATABASE);
     await backup(this.#database, path, { rate: 4_096 });
     using copy = new DatabaseSync(path);
     copy.exec(FLUSH_DRIVE);
     // Without a write-ahead log, the copy can be read from read-only media.
     copy.exec('PRAGMA journal_mode = DELETE');
-    eraseTraces(copy);
+    const isClean = eraseTraces(copy);
     markRestored(copy);
     const row =
       copy
@@ -220,6 +224,10 @@ class StoreCopy {
            WHERE name NOT GLOB '${SCOPE_PREFIX}*'`,
         )
         .get() ?? {};
-    return { streams: integerOf(row, 'streams'), messages: integerOf(row, 'messages') };
+    return {
+      streams: integerOf(row, 'streams'),
+      messages: integerOf(row, 'messages'),
+      ...(!isClean && { fragments_possible: true }),
+    };
   }
 }

@@ -1,18 +1,25 @@
 /**
- * The deleted streams whose bytes may still be in the database file (SPEC FD50). Even with `secure_delete`, SQLite leaves
- * copies of the rows that it has moved between pages, so only rewriting the file is sure to remove them.
+ * The removals whose bytes may still be in the database or its log (SPEC FD50). With `secure_delete`, SQLite overwrites what it
+ * deletes. But before version 3.55 it can leave copies of the rows that it has moved within a page, which only a rewrite removes.
  */
 import { dirname } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { pragma } from '../sqlite/database.ts';
 import { diskSpace } from '../sqlite/disk-space.ts';
-import { integerOf, textOf } from '../sqlite/row-values.ts';
-import { MARK_WITHOUT_TRACES } from '../sqlite/schema.ts';
+import { integerOf, isNull, textOf } from '../sqlite/row-values.ts';
 import { toStoreError } from '../sqlite/sqlite-error.ts';
 import { transact } from '../sqlite/transaction.ts';
 
-/** Stands for the streams that an earlier release deleted. */
-export const EARLIER_STREAMS = '';
+/** Stands for the free pages of an earlier release, which did not overwrite them. No stream has this number. */
+export const EARLIER_PAGES = 0;
+
+/** The messages of a stream or queue below an offset. */
+export interface Erasure {
+  readonly stream: number;
+  readonly below: number;
+  /** Set if the end of the erasure is logged. */
+  readonly id?: string;
+}
 
 export class ErasureTable {
   readonly #database: DatabaseSync;
@@ -21,23 +28,30 @@ export class ErasureTable {
     this.#database = database;
   }
 
-  /** Call in the transaction that deletes the stream. */
-  add(id: string): void {
+  /** Call in the transaction that removes the messages. */
+  add({ stream, below, id }: Erasure): void {
     this.#database
-      .prepare("INSERT OR IGNORE INTO mqtt_item VALUES ('erasure', ?, '', x'')")
-      .run(id);
+      .prepare('INSERT OR REPLACE INTO erasure VALUES (?, ?, ?)')
+      .run(stream, below, id ?? null);
   }
 
-  /** The ids that wait for a rewrite. None while the rows of a deleted stream are still being removed. */
-  due(): readonly string[] {
+  /** Those whose rows and files are gone. An earlier release recorded no stream's number, so its erasures have a negative one. */
+  due(): readonly Erasure[] {
     return this.#database
       .prepare(
-        `SELECT key FROM (SELECT key FROM mqtt_item WHERE kind = 'erasure'
-           UNION ALL SELECT '${EARLIER_STREAMS}' WHERE NOT EXISTS (SELECT 1 FROM mqtt_item WHERE kind = 'erased'))
-         WHERE NOT EXISTS (SELECT 1 FROM removal WHERE kind = 'deleted')`,
+        `SELECT * FROM erasure AS e
+         WHERE NOT EXISTS (SELECT 1 FROM run WHERE stream = e.stream AND base < e.below AND "end" <= e.below)
+         AND NOT EXISTS (SELECT 1 FROM piece WHERE stream = e.stream AND first < e.below AND "end" <= e.below)
+         AND (e.stream IN (SELECT no FROM stream) OR NOT EXISTS (SELECT 1 FROM held WHERE place = e.stream))
+         AND e.stream NOT IN (SELECT stream FROM removal WHERE kind = 'deleted')
+         AND (e.stream >= 0 OR NOT EXISTS (SELECT 1 FROM removal WHERE kind = 'deleted'))`,
       )
       .all()
-      .map((row) => textOf(row, 'key'));
+      .map((row) => ({
+        stream: integerOf(row, 'stream'),
+        below: integerOf(row, 'below'),
+        ...(!isNull(row, 'id') && { id: textOf(row, 'id') }),
+      }));
   }
 
   /** What a rewrite copies. */
@@ -50,28 +64,6 @@ export class ErasureTable {
   hasRoom(): boolean {
     const { free, reserved } = diskSpace(this.#folder());
     return free >= reserved + 2 * this.usedBytes();
-  }
-
-  /** Changes with every publish, and every first delivery to a worker, whose lease a rewrite would outlast. */
-  progress(): number {
-    const row = this.#database
-      .prepare(
-        `SELECT coalesce(sum(next), 0) AS count FROM (SELECT next FROM stream
-           UNION ALL SELECT state ->> 'claimed' FROM consumer_group WHERE json_valid(state))`,
-      )
-      .get();
-    return integerOf(row ?? {}, 'count');
-  }
-
-  /** Fails, without waiting, while a reader such as a backup still needs the log. */
-  truncateLog(): boolean {
-    const waitMs = integerOf(this.#database.prepare('PRAGMA busy_timeout').get() ?? {}, 'timeout');
-    this.#database.exec('PRAGMA busy_timeout = 0');
-    try {
-      return this.#database.prepare('PRAGMA wal_checkpoint(TRUNCATE)').get()?.['busy'] === 0;
-    } finally {
-      this.#database.exec(`PRAGMA busy_timeout = ${waitMs}`);
-    }
   }
 
   /** Blocks all other writes. The temporary copy is made beside the database, where its room was checked. */
@@ -88,15 +80,25 @@ export class ErasureTable {
     }
   }
 
-  /** Call after a rewrite. Returns false, changing nothing, if the old pages cannot be dropped yet. */
-  finish(ids: readonly string[]): boolean {
-    if (!this.truncateLog()) return false;
-    const drop = this.#database.prepare("DELETE FROM mqtt_item WHERE kind = 'erasure' AND key = ?");
+  /** Drops the old versions of all pages. Returns false, changing nothing, if a reader such as a backup still needs them. */
+  finish(erasures: readonly Erasure[]): boolean {
+    if (!this.#truncateLog()) return false;
+    const drop = this.#database.prepare('DELETE FROM erasure WHERE stream = ? AND below = ?');
     transact(this.#database, () => {
-      for (const id of ids) drop.run(id);
-      this.#database.exec(MARK_WITHOUT_TRACES);
+      for (const { stream, below } of erasures) drop.run(stream, below);
     });
     return true;
+  }
+
+  /** Does not wait for readers, because writes would wait too. */
+  #truncateLog(): boolean {
+    const waitMs = integerOf(this.#database.prepare('PRAGMA busy_timeout').get() ?? {}, 'timeout');
+    this.#database.exec('PRAGMA busy_timeout = 0');
+    try {
+      return this.#database.prepare('PRAGMA wal_checkpoint(TRUNCATE)').get()?.['busy'] === 0;
+    } finally {
+      this.#database.exec(`PRAGMA busy_timeout = ${waitMs}`);
+    }
   }
 
   #folder(): string {

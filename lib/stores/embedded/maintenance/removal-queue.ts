@@ -76,8 +76,8 @@ export class RemovalQueue {
     );
     this.#dropAll = database.prepare('DELETE FROM removal WHERE stream = ?');
     this.#oldestRuns = database.prepare(
-      `SELECT base, length(chunks) AS bytes FROM run WHERE stream = ? AND base >= ? AND base < ?
-       ORDER BY base LIMIT ${STEP_RUNS_MAX}`,
+      `SELECT base, length(chunks) AS bytes FROM run WHERE stream = :no
+       AND base >= :first AND base < :below AND "end" <= :below ORDER BY base LIMIT ${STEP_RUNS_MAX}`,
     );
     this.#deleteRuns = database.prepare(
       'DELETE FROM run WHERE stream = ? AND base >= ? AND base <= ?',
@@ -98,7 +98,7 @@ export class RemovalQueue {
     this.#deletePublishers = database.prepare('DELETE FROM publisher WHERE stream = ?');
   }
 
-  /** Enqueues the segments that start below this offset. */
+  /** Enqueues the runs, pieces and segments that lie wholly below this offset. */
   addBelow(no: number, below: number): void {
     this.#enqueue([no, 'dropped', 0, below]);
   }
@@ -182,7 +182,7 @@ export class RemovalQueue {
   #removeRuns(no: number, first: number, below: number): boolean {
     let bytes = 0;
     let last: number | undefined;
-    for (const run of this.#oldestRuns.all(no, first, below)) {
+    for (const run of this.#oldestRuns.all({ no, first, below })) {
       last = integerOf(run, 'base');
       bytes += integerOf(run, 'bytes');
       if (bytes >= STEP_BYTES_MAX) break;
@@ -212,7 +212,7 @@ export class RemovalQueue {
   /** Deletes the file before its row, so that a crash cannot orphan it. Readers never read below `first`. */
   #removeOldestPiece(no: number, below: number): boolean {
     const piece = this.#pieces.oldest(no, below);
-    if (piece === undefined) return false;
+    if (piece === undefined || piece.end > below) return false;
     this.#options.files?.remove(piece);
     this.#pieces.delete(piece);
     return true;

@@ -59,7 +59,7 @@ export class SegmentPacker {
   }
 
   /**
-   * Packs from the run containing the first retained message. Returns undefined if the segment was dropped
+   * Packs from the run containing the first retained message. Returns undefined if messages were dropped
    * concurrently. Leaves no files in that case or after an error.
    */
   pack(segment: PieceRange): readonly StoredPiece[] | undefined {
@@ -142,7 +142,7 @@ export class SegmentPacker {
     }
   }
 
-  /** Ends early if the segment is dropped. Decodes one chunk at a time, because chunks can expand greatly. */
+  /** Ends early if a trim or retention passes it. Decodes one chunk at a time, because chunks can expand greatly. */
   *#chunksOf({ stream, first, end }: PieceRange): Generator<SegmentChunk> {
     for (let next = first; next < end;) {
       const batch = this.#readBatch({ stream, first: next, end });
@@ -169,7 +169,7 @@ export class SegmentPacker {
       bytes += stored.length;
       if (bytes >= BATCH_BYTES) break;
     }
-    if (batch.length === 0 && !this.#isGone({ stream, first, end })) {
+    if (batch.length === 0 && !this.#isGone({ stream, first, end: first + 1 })) {
       throw new CorruptChunk(`stream number ${stream}: messages from ${first} are missing`);
     }
     return batch;

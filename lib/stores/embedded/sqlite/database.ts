@@ -4,7 +4,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { StoreError } from '../../../ports/store-error.ts';
 import { FolderError } from './folder-error.ts';
 import { integerOf } from './row-values.ts';
-import { APPLICATION_ID, FORMAT_VERSION, MARK_WITHOUT_TRACES, SCHEMA } from './schema.ts';
+import { APPLICATION_ID, FORMAT_VERSION, SCHEMA } from './schema.ts';
 import { isDamage, toStoreError } from './sqlite-error.ts';
 import { upgradeFormat } from './upgrade.ts';
 
@@ -106,8 +106,7 @@ function prepare(database: DatabaseSync, location: string): void {
 
   database.exec('PRAGMA journal_mode = WAL');
   database.exec('PRAGMA synchronous = FULL');
-  // Overwrites deleted rows in the pages that are written anyway.
-  database.exec('PRAGMA secure_delete = FAST');
+  database.exec('PRAGMA secure_delete = ON');
   database.exec(`PRAGMA wal_autocheckpoint = ${CHECKPOINT_PAGES}`);
   database.exec(`PRAGMA journal_size_limit = ${WAL_BYTES_KEPT}`);
   database.exec(`PRAGMA cache_size = -${CACHE_KIB}`);
@@ -116,7 +115,7 @@ function prepare(database: DatabaseSync, location: string): void {
 }
 
 function createTables(database: DatabaseSync): void {
-  database.exec(`BEGIN IMMEDIATE; ${SCHEMA}; ${MARK_WITHOUT_TRACES};
+  database.exec(`BEGIN IMMEDIATE; ${SCHEMA};
     PRAGMA application_id = ${APPLICATION_ID}; PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
 }
 

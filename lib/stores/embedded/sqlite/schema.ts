@@ -11,10 +11,16 @@ export const APPLICATION_ID = 0x56_41_52_56;
 /** Increment when an older version could not read what this one writes. */
 export const FORMAT_VERSION = 19;
 
-/** The digest of an idempotency key's message, and the hash of a consumer's selection. Null matches anything. */
+/** The digest of an idempotency key's message, and the hash of a consumer's selection, where null matches anything. Unfinished erasures. */
 export const FORMAT_19_COLUMNS = `
   ALTER TABLE idempotency_key ADD COLUMN digest INTEGER;
   ALTER TABLE consumer ADD COLUMN selection INTEGER;
+  CREATE TABLE erasure (
+    stream INTEGER NOT NULL,
+    below INTEGER NOT NULL,
+    id TEXT,
+    PRIMARY KEY (stream, below)
+  ) STRICT, WITHOUT ROWID;
 `;
 
 /** Orders the retries that are parked under one key. */
@@ -359,6 +365,3 @@ export const SCHEMA = `
   ${FORMAT_17_CHANGES}
   ${FORMAT_19_COLUMNS}
 `;
-
-/** Says that the file has no traces of the streams that an earlier release deleted (SPEC FD51). */
-export const MARK_WITHOUT_TRACES = "INSERT OR IGNORE INTO mqtt_item VALUES ('erased', '', '', x'')";

@@ -73,6 +73,14 @@ const FROM_15 = '';
 /** Format 18 adds keeping queues, whose names earlier builds take for damage, and no tables. */
 const FROM_17 = '';
 
+/** The erasure of stream 0 releases the free pages, which earlier formats did not overwrite (SPEC FD51). */
+const FROM_18 = `
+  ${FORMAT_19_COLUMNS}
+  INSERT INTO erasure VALUES (0, 0, NULL);
+  INSERT INTO erasure SELECT -rowid, 0, key FROM mqtt_item WHERE kind = 'erasure';
+  DELETE FROM mqtt_item WHERE kind IN ('erasure', 'erased');
+`;
+
 /** Step n upgrades format n + 1 to the next. */
 const STEPS = [
   FROM_1,
@@ -92,7 +100,7 @@ const STEPS = [
   FROM_15,
   FORMAT_17_CHANGES,
   FROM_17,
-  FORMAT_19_COLUMNS,
+  FROM_18,
 ];
 
 export function upgradeFormat(database: DatabaseSync, version: number): void {

@@ -1,7 +1,7 @@
 /** Stream changes other than appends, each in one transaction. */
 
 import type { DatabaseSync } from 'node:sqlite';
-import { type Offset, offset, type StreamId, type StreamName } from '../../../core/log/ids.ts';
+import type { Offset, StreamId, StreamName } from '../../../core/log/ids.ts';
 import type { LastingHold } from '../../../core/log/retention.ts';
 import { effectiveSettings, type StreamSettings } from '../../../core/log/settings.ts';
 import {
@@ -14,13 +14,13 @@ import { isQueueId } from '../../../core/queues/queue.ts';
 import type { NewStreamEntry } from '../../../ports/catalog.ts';
 import type { Retained, TrimOutcome } from '../../../ports/log-store.ts';
 import { ConsumerRows } from '../consumers/consumer-table.ts';
+import type { Erasure } from '../maintenance/erasure-table.ts';
 import type { RemovalQueue } from '../maintenance/removal-queue.ts';
 import {
   type RetentionMoment,
   RetentionTable,
   type SegmentRetention,
 } from '../segments/segment-retention.ts';
-import { SegmentTable } from '../segments/segment-table.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { type StoredStream, StreamTable } from './stream-table.ts';
 
@@ -41,14 +41,12 @@ export interface StreamWriterDependencies {
   changed(stream: StreamName): void;
   /** Called inside the transaction that deletes a stream. */
   removed(no: number): void;
-  /** Has the stream's traces removed from the database file. Absent in memory. */
-  readonly erase?: ((id: StreamId) => void) | undefined;
+  erase(erasure: Erasure): void;
 }
 
 export class StreamWriter {
   readonly #database: DatabaseSync;
   readonly #streams: StreamTable;
-  readonly #segments: SegmentTable;
   readonly #due: RetentionTable;
   readonly #consumers: ConsumerRows;
   readonly #dependencies: StreamWriterDependencies;
@@ -56,7 +54,6 @@ export class StreamWriter {
   constructor(database: DatabaseSync, dependencies: StreamWriterDependencies) {
     this.#database = database;
     this.#streams = new StreamTable(database);
-    this.#segments = new SegmentTable(database);
     this.#due = new RetentionTable(database);
     this.#consumers = new ConsumerRows(database);
     this.#dependencies = dependencies;
@@ -148,22 +145,20 @@ export class StreamWriter {
     this.#dependencies.removals.addWhole(stored.no);
     this.#due.set(stored.no, undefined);
     this.#dependencies.removed(stored.no);
-    // Temporary queues end too often for a rewrite each.
-    if (!isQueueId(id)) this.#dependencies.erase?.(id);
+    // Temporary queues end too often for a line in the log each.
+    const logged = isQueueId(id) ? {} : { id };
+    this.#dependencies.erase({ stream: stored.no, below: stored.state.next, ...logged });
     this.#streams.delete(stored.no);
     return true;
   }
 
   /** Reschedules retention: the new oldest segment may have a known age even if the previous one did not. */
   #noteTrimmed(no: number, state: StreamState): void {
-    this.#dependencies.removals.addBelow(no, this.#removable(no, state));
+    this.#dependencies.removals.addBelow(no, state.first);
+    // A queue trims itself as its messages are settled.
+    if (!isQueueId(state.streamId)) this.#dependencies.erase({ stream: no, below: state.first });
     if (hasSealed(state) && effectiveSettings(state.settings).max_age !== null)
       this.#due.add(no, state.timeMs);
-  }
-
-  /** Segments are kept or dropped whole; with nothing retained, the active one is emptied too. */
-  #removable(no: number, { first, next }: StreamState): Offset {
-    return first === next ? next : offset(this.#segments.holding(no, first)?.first ?? 0);
   }
 
   /** Returns true if the stream exists and `next` returned a state to save. */

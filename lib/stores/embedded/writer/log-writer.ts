@@ -15,7 +15,7 @@ import { DelayedRows } from '../delayed/delayed-table.ts';
 import { ExchangeWriter } from '../exchanges/exchange-writer.ts';
 import { RecordWriter } from '../exchanges/record-writer.ts';
 import { type GroupSave, GroupWriter } from '../groups/group-writer.ts';
-import { ErasureTable } from '../maintenance/erasure-table.ts';
+import { type Erasure, ErasureTable } from '../maintenance/erasure-table.ts';
 import { type RemovalOptions, RemovalQueue } from '../maintenance/removal-queue.ts';
 import { createSweep, releaseAllPages } from '../maintenance/sweep-steps.ts';
 import { UptimeTable } from '../maintenance/uptime-table.ts';
@@ -50,6 +50,7 @@ export type LogWriter = ReturnType<typeof createLogWriter>;
 export function createLogWriter(database: DatabaseSync, options: LogWriterOptions = {}) {
   const { checkSpace = () => {}, packBytesMin = Number.MAX_SAFE_INTEGER } = options;
   const removals = new RemovalQueue(database, options);
+  const { erase, ...erasing } = erasureSteps(database, options);
   const uptime = new UptimeTable(database);
   const retention = new SegmentRetention(database, { removals, uptime }, options.maintainEveryMs);
   // The destructured methods run inside another write's transaction, so they stay out of the table.
@@ -67,13 +68,13 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
       retention,
       changed: invalidate,
       removed: (no): void => streamRemoved(no),
-      erase: options.files && ((id) => new ErasureTable(database).add(id)),
+      erase,
     }),
   );
   const { streamRemoved, delayPlace, ...exchanges } = methodsOf(
     new ExchangeWriter(database, { removals, removeStream }),
   );
-  const { changeGroupsIn, ...groups } = methodsOf(new GroupWriter(database, removals));
+  const { changeGroupsIn, ...groups } = methodsOf(new GroupWriter(database, removals, erase));
   const delayed = new DelayedRows(database);
   const smallItems = new SmallItemTable(database);
   const schedules = new ScheduleTable(database);
@@ -114,19 +115,20 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
       return count;
     },
     expireKeys: (nowMs: number): void => transact(database, () => removals.addExpiredKeys(nowMs)),
-    ...erasureSteps(database),
+    ...erasing,
     /** Runs one bounded step of reclaiming storage. Returns false if no work remains. */
     sweep: createSweep(database, removals, options.elapsedMs),
   };
 }
 
-function erasureSteps(database: DatabaseSync) {
+function erasureSteps(database: DatabaseSync, { files }: RemovalOptions) {
   const erasures = new ErasureTable(database);
   return {
+    // A store in memory has no file to erase.
+    erase: (erasure: Erasure): void => files && erasures.add(erasure),
     releaseAllPages: (): boolean => releaseAllPages(database),
-    truncateLog: (): boolean => erasures.truncateLog(),
     rewrite: (): void => erasures.rewrite(),
-    finishErasure: (ids: readonly string[]): boolean => erasures.finish(ids),
+    finishErasure: (due: readonly Erasure[]): boolean => erasures.finish(due),
   };
 }
 
