@@ -18,6 +18,8 @@ const { includedDays, extendedDays, longTermGibMonth } = KINESIS_RETENTION;
 const DAY_MS = 86_400_000;
 
 export function peerBills(workload: Workload): readonly Bill[] {
+  // A group of workers gets every message, as a reader does.
+  const readers = workload.readers + (workload.workers ? 1 : 0);
   return [
     kinesisOnDemand,
     kinesisProvisioned,
@@ -27,7 +29,7 @@ export function peerBills(workload: Workload): readonly Bill[] {
     cloudflareK2,
     warpstream,
     eventBridge,
-  ].map((bill) => bill(workload));
+  ].map((bill) => bill({ ...workload, readers }));
 }
 
 export function kinesisOnDemand(workload: Workload): Bill {

@@ -110,3 +110,9 @@ test.for([
   expect(more('Kinesis, on demand')).toBeCloseTo(extendedDays * gibADay * 0.1 + longTerm);
   expect(more('Kinesis, provisioned')).toBeCloseTo(twoShards + longTerm);
 });
+
+test('a group of workers costs another provider as much as one more reader', () => {
+  const withGroup = { ...MIB_A_SECOND, readers: 2, workers: { count: 4 } };
+
+  expect(peerBills(withGroup)).toEqual(peerBills(MIB_A_SECOND));
+});
