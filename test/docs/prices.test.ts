@@ -96,3 +96,17 @@ test('the prices of a bus are those of the command above them', () => {
   expect(REFERENCE).toContain(`about $${added.toFixed(1)}0 per million`);
   expect(readFileSync('docs/aws-services.md', 'utf8')).toContain(`${own}, against ${eventBridge}]`);
 });
+
+test('the prices of the analytics pipeline are those of the command above them', () => {
+  const page = readFileSync('docs/analytics.md', 'utf8');
+  const [, command, table] = /npx varve cost (.+?)\n```\n\n(.+?)\n\n/s.exec(page);
+  const flags = command.replace(/\\\s+/, '');
+  const rows = [...table.matchAll(/^\| (.+?)(?: with `(.+)`.*)? \| \$(\S+) \|$/gm)];
+
+  expect(rows).toHaveLength(5);
+  for (const [row, name, changes, price] of rows) {
+    const shown = name === 'Varve' ? 'Varve on .+?' : name;
+    const monthly = peerPrice(shown, changes ? varied(flags, changes) : flags);
+    expect(dollars(price), row).toBe(Math.round(monthly));
+  }
+});
