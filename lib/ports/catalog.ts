@@ -55,4 +55,7 @@ export interface Catalog {
 
   /** Tells this store from unrelated ones. It never changes, and backups and restored copies have it too (SPEC FD53). */
   storeId(): Promise<string>;
+
+  /** Tells this store from its restored copies and clones (SPEC AR23). */
+  copyId(): Promise<string>;
 }

@@ -250,6 +250,7 @@ test('AR5: a restored stream continues at its restore point', { timeout: 120_000
   await fill('passed', 'f');
   await fill('behind', 'g');
   await fill('reserved', 'hi');
+  expect(await varve('--adopt')).toMatchObject(PASSES);
 
   const { err } = await archive();
   expect(err).toMatch(/warning: "passed" was restored .* at offset 1 /);
@@ -419,9 +420,50 @@ test('AR10 FD53: another service changes nothing, even if it has streams of the 
   const refusal = fails('belongs to another service, so it was not changed; check --url');
   expect(await other.archive()).toMatchObject(refusal);
   expect(await other.varve('--erase', 's', '--yes')).toMatchObject(refusal);
+  expect(await other.varve('--adopt')).toMatchObject(refusal);
   expect(await own.letters()).toBe('ab');
   expect(await own.paths('manifests/')).toEqual(manifests);
   expect(await own.archive()).toMatchObject(PASSES);
+});
+
+test('AR23 AR24: a served backup changes nothing until it is adopted', {
+  timeout: 120_000,
+}, async () => {
+  const folder = temporaryFolder();
+  onTestFinished(() => folder[Symbol.dispose]());
+  const at = (name: string) => join(folder.path, name);
+  async function serve(name: string) {
+    const server = await startServer({ data: at(name) });
+    onTestFinished(() => server.close());
+    return { server, ...(await stepsFor(server.url, at('archive'))) };
+  }
+  const refusal = fails('another copy');
+  const own = await serve('own');
+  await copyStore(at('own'), at('backup'));
+  await own.fill('live', 'a');
+  await own.archive();
+  const backup = await serve('backup');
+  await backup.fill('test', 'b');
+  expect(await backup.archive()).toMatchObject(refusal);
+  expect(await backup.varve('--erase', 'live', '--yes')).toMatchObject(refusal);
+  expect(await own.letters()).toBe('a');
+
+  expect(await backup.varve('--adopt')).toMatchObject(PASSES);
+  expect(await own.archive()).toMatchObject(refusal);
+  await backup.server.close();
+  expect(await (await serve('backup')).archive('test')).toMatchObject(PASSES);
+  await copyStore(at('backup'), at('second'));
+  expect(await (await serve('second')).archive()).toMatchObject(refusal);
+});
+
+test('AR24: a response without a copy_id is accepted', async () => {
+  const { client, fill, archive } = await archiveSteps();
+  await fill('s', 'a');
+  await archive();
+  const { id } = await client.service.store();
+  const identify = vi.spyOn(Service.prototype, 'store').mockResolvedValue({ id });
+  onTestFinished(() => identify.mockRestore());
+  expect(await archive()).toMatchObject(PASSES);
 });
 
 test('AR10: a service without an id is refused, with the cause', async () => {

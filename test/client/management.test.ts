@@ -194,7 +194,7 @@ async function useService({ service }) {
   expect(await service.health()).toHaveProperty('status');
   expect(await service.overview()).toHaveProperty('version');
   expect(await service.disk()).toMatchObject({ refuses_publishes: false });
-  expect(await service.store()).toEqual({ id: expect.any(String) });
+  expect(await service.store()).toEqual({ id: expect.any(String), copy_id: expect.any(String) });
   expect(await service.whoami()).toHaveProperty('principal');
   expect(await service.metrics()).toContain('varve_');
 }

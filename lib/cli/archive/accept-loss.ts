@@ -3,9 +3,9 @@ import { quote } from '../../core/quote.ts';
 import { forEachAtOnce } from './at-once.ts';
 import { History, type LossDetails } from './history.ts';
 import { withJournal } from './journal.ts';
+import { requireManifests } from './manifests.ts';
 import type { ArchiveStore } from './stored-files.ts';
 import { streamMatcher } from './stream-pattern.ts';
-import { requireManifests } from './verify-archive.ts';
 
 interface AcceptOptions {
   readonly store: ArchiveStore;

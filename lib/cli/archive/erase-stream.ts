@@ -4,6 +4,7 @@ import { quote } from '../../core/quote.ts';
 import { forEachAtOnce } from './at-once.ts';
 import { Journal, withJournal } from './journal.ts';
 import type { StreamPosition } from './manifests.ts';
+import { requireOwnService } from './own-service.ts';
 import { EMPTY_FILE_BYTES, RowWriter } from './rows.ts';
 import {
   type ArchiveStore,
@@ -13,7 +14,7 @@ import {
   sha256,
   streamFolder,
 } from './stored-files.ts';
-import { isVanished, requireOwnService } from './stream-files.ts';
+import { isVanished } from './stream-files.ts';
 
 interface EraseOptions {
   readonly client: Client;

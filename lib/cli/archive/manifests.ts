@@ -70,6 +70,8 @@ export interface ArchiveState {
   readonly streams: StreamPosition[];
   /** That of the first run's service. */
   store_id?: string;
+  /** The first that a run saw, or the last that was adopted. */
+  copy_id?: string;
   /** The age that was last set. */
   max_age_ms?: number;
   /** The `created_at` of the first run's newest stream. A later stream is expected from offset 0. */
@@ -124,6 +126,13 @@ export async function newestNumber(store: ArchiveStore): Promise<number> {
   if (path === undefined) return 0;
   const number = manifestNumber(path);
   if (number === undefined) throw new Error(`${path} is not a manifest; move it elsewhere`);
+  return number;
+}
+
+/** Returns the number of the newest manifest. */
+export async function requireManifests(store: ArchiveStore): Promise<number> {
+  const number = await newestNumber(store);
+  if (number === 0) throw new Error(`the destination has nothing in ${MANIFESTS}; check its name`);
   return number;
 }
 

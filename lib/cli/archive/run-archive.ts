@@ -8,12 +8,12 @@ import { type Expiry, expireFiles } from './expire-files.ts';
 import { FileBatches, type Written } from './file-batches.ts';
 import { type Journal, withJournal } from './journal.ts';
 import type { ArchiveEvent, ArchiveState, Reservation, StreamPosition } from './manifests.ts';
+import { requireOwnService } from './own-service.ts';
 import type { ArchiveStore } from './stored-files.ts';
 import {
   isVanished,
   newSteps,
   rebuildFile,
-  requireOwnService,
   type Source,
   type Step,
   StreamProblem,

@@ -2,9 +2,8 @@
 
 import type { Client, Gap, Message, Page, ReadOptions } from '../../client/connect.ts';
 import { ClientError } from '../../client/shared/client-error.ts';
-import { quote } from '../../core/quote.ts';
 import { asFields } from '../../wire/fields.ts';
-import type { ArchiveState, Reservation, StreamPosition } from './manifests.ts';
+import type { Reservation, StreamPosition } from './manifests.ts';
 import { RowWriter } from './rows.ts';
 import { DAY_MS, filePath } from './stored-files.ts';
 
@@ -46,21 +45,6 @@ export function isVanished(error: unknown): boolean {
   return (
     error instanceof ClientError && ['stream_not_found', 'stream_recreated'].includes(error.code)
   );
-}
-
-/** On any other service, every stream of the archive would seem deleted (SPEC AR10). */
-export async function requireOwnService(client: Client, state: ArchiveState): Promise<void> {
-  const { id } = await client.service.store().catch((error: unknown) => {
-    if (!(error instanceof ClientError && error.code === 'not_found')) throw error;
-    throw new Error('an archive needs a service of 0.12.0 or later; upgrade it, or check the URL');
-  });
-  if (id === '')
-    throw new Error("this service's table has no id until its maintenance has run; try again then");
-  state.store_id ??= id;
-  if (state.store_id !== id)
-    throw new Error(
-      `this archive belongs to another service, so it was not changed; check --url, --stage or VARVE_URL, and give each service its own destination. The archive's store is ${quote(state.store_id)}, and this service's is ${quote(id)}`,
-    );
 }
 
 /** Reads up to the stream's end. The caller applies each step to `stream` before it asks for the next. */

@@ -2,7 +2,13 @@
 import { posix } from 'node:path';
 import { forEachAtOnce } from './at-once.ts';
 import { type Erasure, type Finding, History, type Loss } from './history.ts';
-import { type FileRecord, MANIFESTS, manifestNumber, newestNumber } from './manifests.ts';
+import {
+  type FileRecord,
+  MANIFESTS,
+  manifestNumber,
+  newestNumber,
+  requireManifests,
+} from './manifests.ts';
 import { type ArchiveStore, DATA, folderOf, isHidden } from './stored-files.ts';
 
 export interface Verification {
@@ -73,13 +79,6 @@ export async function verifyArchive(store: ArchiveStore): Promise<Verification> 
 function addTo(total: { files: number; messages: number }, { rows }: FileRecord): void {
   total.files++;
   total.messages += rows;
-}
-
-/** Returns the number of the newest one. */
-export async function requireManifests(store: ArchiveStore): Promise<number> {
-  const number = await newestNumber(store);
-  if (number === 0) throw new Error(`the destination has nothing in ${MANIFESTS}; check its name`);
-  return number;
 }
 
 /** Each path once. Reports what only a bucket can have. */

@@ -12,6 +12,7 @@ import { eraseStream } from '../archive/erase-stream.ts';
 import { type Expiry, parseMaxAge } from '../archive/expire-files.ts';
 import type { LossDetails } from '../archive/history.ts';
 import { openStore } from '../archive/open-store.ts';
+import { adoptService } from '../archive/own-service.ts';
 import { runArchive } from '../archive/run-archive.ts';
 import type { ArchiveStore } from '../archive/stored-files.ts';
 import { verifyArchive } from '../archive/verify-archive.ts';
@@ -21,6 +22,7 @@ import type { Context } from '../shared/context.ts';
 interface Flags {
   readonly streams?: string;
   readonly maxAge?: number;
+  readonly adopt?: boolean;
   readonly verify?: boolean;
   readonly erase?: string;
   readonly acceptLoss?: string;
@@ -56,6 +58,12 @@ export function addArchive(program: Command, context: Context): void {
         .argParser(notAFlag)
         .conflicts(['streams', 'verify', 'erase']),
     )
+    .addOption(
+      new Option(
+        '--adopt',
+        'after a restore, continue the archive from the restored service',
+      ).conflicts(['streams', 'maxAge', 'verify', 'erase', 'acceptLoss']),
+    )
     .option('-y, --yes', 'do not ask')
     .addHelpText(
       'after',
@@ -73,6 +81,7 @@ export function addArchive(program: Command, context: Context): void {
           pattern: streams,
           expiry: expiryOf(context, destination, flags),
         });
+      else if (flags.adopt) await adopt(context, store);
       else if (verify) await verifyFiles(context, store);
       else if (erase !== undefined)
         await eraseFiles(context, store, { name: erase, destination, yes });
@@ -126,6 +135,11 @@ async function archive(
   for (const problem of problems) context.warn(problem);
   if (!result.complete) throw new Error('interrupted; run the same command to continue');
   if (problems.length > 0) throw new Error(`the run had ${plural(problems.length, 'problem')}`);
+}
+
+async function adopt(context: Context, store: ArchiveStore): Promise<void> {
+  const copyId = await adoptService(context.client, store);
+  await context.print({ copy_id: copyId }, `the archive now belongs to ${context.target}`);
 }
 
 async function verifyFiles(context: Context, store: ArchiveStore): Promise<void> {

@@ -51,8 +51,8 @@ export class Service {
     return this.#root.at('v1', 'disk').call('GET');
   }
 
-  /** The id of the service's data, which its backups and clones share. Needs no scope. */
-  store(): Promise<{ readonly id: string }> {
+  /** The id of the service's data, which its backups and clones share. Each has its own `copy_id`, which 0.12.0 omits. Needs no scope. */
+  store(): Promise<{ readonly id: string; readonly copy_id?: string }> {
     return this.#root.at('v1', 'store').call('GET');
   }
 

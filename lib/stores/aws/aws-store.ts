@@ -37,7 +37,7 @@ export function createAwsStore(options: AwsStoreOptions): AwsStore {
   const wakeFlags = new WakeFlags(context);
   return {
     log: createAwsLog(context),
-    catalog: createAwsCatalog(context),
+    catalog: createAwsCatalog(context, options.copyId),
     consumers: createAwsConsumers(context),
     exchanges: createAwsExchanges(context),
     superStreams: createAwsSuperStreams(context),

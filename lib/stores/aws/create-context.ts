@@ -50,6 +50,8 @@ export interface AwsStoreOptions {
   readonly memoryMb?: number | undefined;
   /** Set in a function. */
   readonly stage?: StageStores | undefined;
+  /** Tells the table from its restored copies and clones. */
+  readonly copyId?: string;
   readonly packing?: PackingLimits;
   /** The interval between maintenance runs. Defaults to a minute. */
   readonly maintainEveryMs?: number | undefined;

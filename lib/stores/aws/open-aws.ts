@@ -1,4 +1,5 @@
 /** Opens the store on one bucket and one table, without sending a request. */
+import { createHash } from 'node:crypto';
 import type { AutoExpress } from '../../core/log/auto-express-setting.ts';
 import type { InvokeAssist } from '../../ports/assistants.ts';
 import type { DirectReads } from '../../ports/direct-reads.ts';
@@ -76,6 +77,8 @@ export function openAws(location: AwsLocation, dependencies: StoreDependencies):
     undeleteDays: location.undeleteDays,
     mayBeProvisioned: !isFunction || location.tableWriteUnits !== undefined,
     memoryMb: location.memoryMb,
+    // Archives store this. It is a digest because any caller may read it.
+    copyId: createHash('sha256').update(`${name}/${bucket}`).digest('hex'),
     stage: isFunction ? { table: name, bucket } : undefined,
     throttledMs,
     tableTimeMs: aws.tableTimeMs,

@@ -44,7 +44,7 @@ import { type FolderLock, lockFolder } from './sqlite/folder-lock.ts';
 import { latestSyncMs } from './sqlite/transaction.ts';
 import { createStorePorts } from './store-ports.ts';
 import { LogReader } from './streams/log-reader.ts';
-import { recordMarkedRestore } from './streams/restore-mark.ts';
+import { recordMarkedRestore, restoredCopyId } from './streams/restore-mark.ts';
 import { SuperStreamTable } from './super-streams/super-stream-table.ts';
 import { AdaptiveWriter } from './writer/adaptive-writer.ts';
 import { DiskWatch } from './writer/disk-watch.ts';
@@ -309,6 +309,7 @@ function assemble(dependencies: StoreParts, options: MemoryOptions): EmbeddedSto
       superStreams: new SuperStreamTable(reading),
       loadPolicies: () => loadPolicies(reading),
       loadStoreId: () => storeIdOf(reading) ?? '',
+      loadCopyId: () => restoredCopyId(reading) ?? storeIdOf(reading) ?? '',
       smallItems: new SmallItemTable(reading),
       schedules: new ScheduleTable(reading),
       delayed: new DelayedTable(reading),

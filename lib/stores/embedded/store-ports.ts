@@ -57,6 +57,7 @@ export interface StorePortsDependencies extends PushDependencies {
   segmentOpened(): void;
   loadPolicies(): StoredPolicies;
   loadStoreId(): string;
+  loadCopyId(): string;
 }
 
 export function createStorePorts(dependencies: StorePortsDependencies): StorePorts {
@@ -283,5 +284,6 @@ function catalogOf(dependencies: StorePortsDependencies, guard: Guard): Catalog 
     countdown: (streamId) => guard.read(() => reader.countdown(streamId)),
     list: (query) => guard.read(() => reader.list(query).map(owned)),
     storeId: () => guard.read(dependencies.loadStoreId),
+    copyId: () => guard.read(dependencies.loadCopyId),
   };
 }

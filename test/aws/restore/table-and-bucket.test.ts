@@ -495,11 +495,15 @@ test('FD52: nor does a drill from before a move change the new bucket', async ()
 });
 
 test.each([true, false])(
-  "FD53: a restored table and a clone have their original's id (lineage: %s)",
+  "FD53 AR23: a restored table and a clone have their original's id, and another copy_id (lineage: %s)",
   async (hasLineage) => {
     account = await Account.create({ hasLineage });
-    const idOf = async (table, bucket) =>
-      (await account.deploy(table, bucket).call('GET /v1/store')).json().id;
+    const copyIds = new Set();
+    const idOf = async (table, bucket) => {
+      const store = (await account.deploy(table, bucket).call('GET /v1/store')).json();
+      copyIds.add(store.copy_id);
+      return store.id;
+    };
     const id = await idOf('table1', 'bucket1');
     const clone = await account.copyOf(account.stages[0]);
     await account.repair(clone, await account.addBucket('bucket1'));
@@ -509,6 +513,7 @@ test.each([true, false])(
 
     expect(id).not.toBe('');
     expect([await idOf(clone, 'bucket2'), await idOf(restored, 'bucket1')]).toEqual([id, id]);
+    expect(copyIds.size).toBe(3);
     expect(await idOf(account.stages[1].serving, otherBucket)).not.toBe(id);
   },
 );

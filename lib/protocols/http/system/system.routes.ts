@@ -201,7 +201,7 @@ export const systemRoutes: readonly Route[] = [
     tag: 'Service',
     summary: 'Identify the store',
     description:
-      'Tells this service’s data from that of unrelated services. A backup, a restored table and a clone have the id of their original.',
+      'Tells this service’s data from that of unrelated services. A backup, a restored table and a clone have the `id` of their original, and another `copy_id`.',
     response: json('The store.', () =>
       z.object({
         id: z
@@ -209,10 +209,18 @@ export const systemRoutes: readonly Route[] = [
           .describe(
             'It never changes, but a table from before 0.6.0 has an empty one until its maintenance has run.',
           ),
+        copy_id: z
+          .string()
+          .describe(
+            'Differs in each restored folder or table, clone and served backup. A service of 0.12.0 omits it.',
+          ),
       }),
     ),
     errors: STORE_ERRORS,
-    handle: async ({ components }) => ({ id: await components.catalog.storeId() }),
+    handle: async ({ components: { catalog } }) => ({
+      id: await catalog.storeId(),
+      copy_id: await catalog.copyId(),
+    }),
   }),
   defineRoute({
     id: 'getWhoami',

@@ -28,7 +28,7 @@ import {
 import { decodeSettings, settingsValue } from './settings-item.ts';
 import type { CachedStream } from './stream-loader.ts';
 
-export function createAwsCatalog(context: AwsContext): Catalog {
+export function createAwsCatalog(context: AwsContext, copyId = ''): Catalog {
   const { table } = context;
   return {
     async load(name) {
@@ -51,6 +51,7 @@ export function createAwsCatalog(context: AwsContext): Catalog {
       const standing = await loadStanding(table);
       return familyOf(standing, standing.storedName ?? '');
     },
+    copyId: () => Promise.resolve(copyId),
   };
 }
 

@@ -13,7 +13,7 @@ export function markRestored(database: DatabaseSync): void {
 }
 
 export function recordMarkedRestore(database: DatabaseSync, nowMs: number): void {
-  if (!database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'restored'").get()) return;
+  if (!hasTable(database, 'restored')) return;
   const save = database.prepare('UPDATE stream SET restores = ? WHERE no = ?');
   transact(database, () => {
     for (const row of database.prepare('SELECT no, next, restores FROM stream').all()) {
@@ -24,8 +24,23 @@ export function recordMarkedRestore(database: DatabaseSync, nowMs: number): void
       });
       save.run(JSON.stringify(restores), integerOf(row, 'no'));
     }
-    database.exec('DROP TABLE restored');
+    database.exec(`
+      DROP TABLE restored;
+      CREATE TABLE IF NOT EXISTS store_copy (id TEXT NOT NULL) STRICT;
+      DELETE FROM store_copy;
+      INSERT INTO store_copy VALUES (lower(hex(randomblob(16))))
+    `);
   });
+}
+
+/** Undefined unless a restore was recorded in this folder. */
+export function restoredCopyId(database: DatabaseSync): string | undefined {
+  if (!hasTable(database, 'store_copy')) return undefined;
+  return textOf(database.prepare('SELECT id FROM store_copy').get() ?? {}, 'id');
+}
+
+function hasTable(database: DatabaseSync, name: string): boolean {
+  return database.prepare('SELECT 1 FROM sqlite_schema WHERE name = ?').get(name) !== undefined;
 }
 
 export function decodeRestores(row: Row): Restorable {
