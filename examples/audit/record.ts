@@ -9,7 +9,7 @@ const varve = connect();
 
 function eventOf(id: number) {
   const [actor, action] = [`user-${id % 7}`, ACTIONS[id % ACTIONS.length]];
-  return { key: actor, json: { id, actor, action } };
+  return { key: actor, headers: { action }, json: { id, actor, action } };
 }
 
 let id = 0;
