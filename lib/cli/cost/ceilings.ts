@@ -27,13 +27,13 @@ export const CEILINGS = {
   keyOrderPush: 450,
   streamOrderPush: 65,
   /** With calls of 100 and a whole core. */
-  targetMessages: 5_000,
+  targetMessages: 6_300,
   /** For one runner with the default memory. */
   threeTargets: 350,
-  batchedPush: 2_500,
-  pushedMib: 2,
-  followedMessages: 10_000,
-  followedMib: 3,
+  batchedPush: 4_200,
+  pushedMib: 4,
+  followedMessages: 160_000,
+  followedMib: 20,
   workerMessages: 750,
   queueMessages: 3_000,
   stagePublishes: 10_000,
@@ -73,7 +73,7 @@ const DEFERRING_SHARE_MAX = 0.55;
 const MEASURED_TARGET = { batchSize: 10, handlerMs: 100 };
 /** At this many publishes a second, a stream's runner hardly sleeps. */
 const BUSY_STREAM_RATE = 10;
-/** The built function takes more CPU time than the model's, so it needs this memory above this many deliveries. */
+/** The built function takes more CPU time than the model's, so it needs this memory above this many publishes, counted for each target. */
 const BUILT_RUNNER = { deliveries: 300, memoryMb: 1_024 };
 const MIB = 1024 * 1024;
 const PARTITIONS =
@@ -104,10 +104,10 @@ export function capacityWarnings(requested: Workload): readonly string[] {
       `A stream takes at most ${TARGETS_PER_STREAM_MAX} push targets, and refuses the rest of these ${show(targets)}; divide them among more streams (--streams, --readers), or let one target call several handlers.`,
     );
   }
-  const deliveries = targets * messageRate(releasedWorkload(workload));
+  const deliveries = targets * publishRate(releasedWorkload(workload));
   if (deliveries > BUILT_RUNNER.deliveries && pushMemoryMb < BUILT_RUNNER.memoryMb) {
     warnings.push(
-      `The push function needs more CPU time than its modelled ceilings assume; for ${show(deliveries)} deliveries a second from one stream, set push_memory_mb (--push-memory) to ${BUILT_RUNNER.memoryMb} or more.`,
+      `The push function needs more CPU time than its modelled ceilings assume; for ${show(deliveries)} pushed publishes a second from one stream, set push_memory_mb (--push-memory) to ${BUILT_RUNNER.memoryMb} or more.`,
     );
   }
   if (push?.mayGrow && warnings.some((text) => text.includes(LARGER_CALLS)))

@@ -24,21 +24,21 @@ const ROWS = {
   namedPublishes: ['Publishes by more than 12', { publishers: '13' }, '--batch'],
   checkedMessages: ['Messages in batches of 100', { ...KEYS, batch: '100' }, 'one idempotency key'],
   streamMib: ['MiB to pack |', {}, '--streams', mebibytes],
-  unorderedPush: ['Events that are pushed', { ...PUSH, batch: '10' }, 'batch_size'],
-  keyOrderPush: ['Events that are pushed', { ...PUSH, ordering: 'key' }, 'batch_size'],
-  streamOrderPush: ['Events that are pushed', { ...PUSH, ordering: 'stream' }, 'batch_size'],
+  unorderedPush: ['Calls of 10 to', { ...PUSH, batch: '10' }, 'batch_size'],
+  keyOrderPush: ['Calls of 10 to', { ...PUSH, ordering: 'key' }, 'batch_size'],
+  streamOrderPush: ['Calls of 10 to', { ...PUSH, ordering: 'stream' }, 'batch_size'],
   threeTargets: ['Each of three targets', { ...PUSH, readers: '3' }, 'push_memory_mb'],
-  batchedPush: ['Push of batches', { ...LARGE_CALLS, batch: '100' }, 'push_memory_mb'],
+  batchedPush: ['Push in calls of 100', { ...LARGE_CALLS, batch: '100' }, 'push_memory_mb'],
   targetMessages: [
-    'The same with',
+    'Calls of 100 with',
     { ...LARGE_CALLS, batch: '100', 'push-memory': '1769' },
     '--streams',
   ],
-  pushedMib: ['Push of large events', PUSH, 'push_memory_mb', mebibytes],
-  followedMessages: ['`follow()` of batches', { readers: '1', batch: '100' }, '--streams'],
-  followedMib: ['`follow()` of large events', { readers: '1' }, '--streams', mebibytes],
-  workerMessages: ['One `work()` |', { queue: true, readers: '1', batch: '10' }, '--readers'],
-  queueMessages: ['Several `work()`', { queue: true, readers: '100', batch: '100' }, '--streams'],
+  pushedMib: ['Push to `handler()` |', PUSH, 'push_memory_mb', mebibytes],
+  followedMessages: ['`follow()` |', { readers: '1', batch: '1000', size: '16' }, '--streams'],
+  followedMib: ['`follow()` of publishes', { readers: '1', retention: '1h' }, '--streams', mebibytes],
+  workerMessages: ['Each worker of a queue', { queue: true, readers: '1', batch: '10' }, '--readers'],
+  queueMessages: ['All workers of a queue', { queue: true, readers: '100', batch: '100' }, '--streams'],
   stagePublishes: ['Publishes that a whole stage', { streams: '32' }, '--batch'],
   stageMib: ['MiB to pack and collect', { streams: '32' }, 'stages', mebibytes],
   expressPublishes: ['Express publishes', { streams: '32', express: true }, '--batch'],
@@ -49,6 +49,7 @@ const ROWS = {
 };
 
 /** For a row with several figures. */
+const COLUMNS = { pushedMib: 3, followedMib: 3 };
 const POSITIONS = { keyOrderPush: 1, streamOrderPush: 2 };
 
 function workloadOf(flags: object) {
@@ -68,7 +69,7 @@ test.each(Object.keys(CEILINGS))(
   (name) => {
     const [start, flags, remedy, flagsAt = perSecond] = ROWS[name];
     const row = PAGE.split('\n').find((line) => line.startsWith(`| ${start}`));
-    const figure = row.split('|')[2].split(', or ')[POSITIONS[name] ?? 0];
+    const figure = row.split('|')[COLUMNS[name] ?? 2].split(', or ')[POSITIONS[name] ?? 0];
     const ceiling = Number.parseInt(figure.replaceAll(',', ''), 10);
 
     expect(warningsOf({ ...flags, ...flagsAt(ceiling) })).toEqual([]);
@@ -92,8 +93,8 @@ test.each([
   [KEYS, { streams: '3' }],
   [{ deduplication: '100' }, { streams: '3' }],
   [{ ...perSecond(1_000), queue: true, readers: '1', batch: '10' }, { readers: '2' }],
-  [{ ...LARGE_CALLS, batch: '100', readers: '4' }, { 'push-memory': '1024' }],
-  [{ ...PUSH, ...mebibytes(1), readers: '3' }, { 'push-memory': '1024' }],
+  [{ ...LARGE_CALLS, batch: '100', readers: '7' }, { 'push-memory': '1024' }],
+  [{ ...PUSH, ...mebibytes(2), readers: '3' }, { 'push-memory': '1024' }],
   [{ ...PUSH, readers: '3' }, { 'push-memory': '1024' }],
   [{ ...PUSH, ordering: 'key' }, { 'push-batch': '100' }],
   [{ ...PUSH, ordering: 'stream' }, { 'push-batch': '500' }],
@@ -104,9 +105,9 @@ test.each([
 });
 
 test('a runner with a whole core is not told to get more memory', () => {
-  const [warning] = warningsOf({ ...PUSH, ...mebibytes(10), 'push-memory': '4096' });
+  const [warning] = warningsOf({ ...PUSH, ...mebibytes(15), 'push-memory': '4096' });
 
-  expect(warning).toContain('ceiling of 6.9; use more partitions');
+  expect(warning).toContain('ceiling of 13.8; use more partitions');
 });
 
 test.each([
@@ -163,10 +164,11 @@ test('more push memory is advised from the rate that the manual gives for the bu
   const rate = Number(/together get more than (\d+) events/.exec(GUIDE)[1]) / 2;
   const flags = { ...PUSH, readers: '2', ...perSecond(rate + 1) };
 
-  expect(GUIDE).toContain(`| Pushed events | ${2 * rate} for all targets together.`);
+  expect(GUIDE).toContain(`| Pushed events | ${2 * rate} for all targets together |`);
   expect(reportFor(flags)).toContain('set push_memory_mb (--push-memory) to 1024');
   expect(reportFor({ ...flags, ...perSecond(rate) })).toBe('');
   expect(reportFor({ ...flags, 'push-memory': '1024' })).toBe('');
+  expect(reportFor({ ...flags, batch: '100' })).toBe('');
 });
 
 test.for([
