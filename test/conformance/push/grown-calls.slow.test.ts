@@ -155,6 +155,30 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 
+  test('PU70: under key order, a due retry does not shrink the calls of other messages', async () => {
+    const settings = { ordering: 'key', backoff: { base: '1s' } };
+    const push = await backlog(6_000, { settings, keys: 100 });
+    const failuresOf = ({ offsets, attempts }) =>
+      offsets.filter((at, index) => at % 301 === 7 && attempts[index] === 1);
+    const succeeded: number[] = [];
+    push.handler = (call) => {
+      const failed = failuresOf(call);
+      const isHeld = (at: number) => failed.some((one) => one <= at && one % 100 === at % 100);
+      succeeded.push(...call.offsets.filter((at) => !isHeld(at)));
+      const failures = failed.map((offset) => ({ offset }));
+      return push.after(300, { ...TAKES_MORE, keepsKeyOrder: true, failures });
+    };
+
+    await push.start({ concurrency: 3 }, 20_000);
+
+    expect(succeeded).toHaveLength(6_000);
+    for (const ofKey of Map.groupBy(succeeded, (at) => at % 100).values())
+      expect(ofKey).toEqual(ofKey.toSorted((a, b) => a - b));
+    const retries = push.calls.filter(({ attempts }) => attempts.some((one) => one > 1));
+    expect(Math.max(...retries.map(({ offsets }) => offsets.length))).toBeLessThanOrEqual(2);
+    expect(push.calls.length).toBeLessThan(120);
+  });
+
   test('PU68: calls grow again once the messages of the failed call have passed', async () => {
     const push = await backlog(1_000, { settings: { mode: 'single_active' } });
     push.handler = () => (push.calls.length === 2 ? FAILED : TAKES_MORE);
