@@ -1,7 +1,6 @@
 /** Tenants that import jobs through an API with a limit for each, beside quiet tenants. */
 import { Nack } from '../../../lib/client/work/nack.ts';
 import { decodeBatch } from '../../../lib/services/shared/record-headers.ts';
-import { seededRandom } from '../../support/seeded-random.ts';
 import { TenantApi } from '../../support/tenant-api.ts';
 import { INVOKE_MS, runTicking } from './api-function.ts';
 import { sendAtRandom } from './arrivals.ts';
@@ -61,15 +60,11 @@ export const KEY_RATE_ROWS = Object.fromEntries(
 async function measureKeyRate(load: typeof DEFAULTS, seed: number) {
   const stage = createLiveStage(seed);
   const stop = new AbortController();
-  const { random } = Math;
-  // The client's pauses.
-  Math.random = seededRandom(seed + 5);
   try {
     const run = new ImportRun(stage, load);
     return await runTicking(stage, () => run.measure(seed, stop.signal), TICK_MS);
   } finally {
     stop.abort();
-    Math.random = random;
   }
 }
 

@@ -7,6 +7,7 @@ import { AWS_PRICES } from '../../../lib/cli/cost/prices.ts';
 import { varveBill } from '../../../lib/cli/cost/varve-bill.ts';
 import { HOURS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
 import { parseWorkload } from '../../../lib/cli/cost/workload.ts';
+import { seededRandom } from '../../support/seeded-random.ts';
 import { connectClient, invokeApp, startApp, withTransfers } from './api-function.ts';
 import { withCpuTime } from './instance-cpu.ts';
 import { createStage } from './stage.ts';
@@ -50,7 +51,10 @@ export function createLiveStage(seed: number, options = {}) {
       stage.totals.read * AWS_PRICES.readUnit
     );
   }
-  const client = (settings = {}) => connectClient(stage, invoke, { onWarning() {}, ...settings });
+  // The clients draw their pauses and names from it.
+  const random = seededRandom(seed + 5);
+  const client = (settings = {}) =>
+    connectClient(stage, invoke, { onWarning() {}, random, ...settings });
   return { ...stage, dollars, client, invoke };
 }
 

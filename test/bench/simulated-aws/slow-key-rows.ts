@@ -1,7 +1,6 @@
 /** Pushed keys whose jobs are slow beside quick ones, with a default target and with the settings that isolate keys. */
 import { AWS_PRICES } from '../../../lib/cli/cost/prices.ts';
 import { decodeBatch } from '../../../lib/services/shared/record-headers.ts';
-import { seededRandom } from '../../support/seeded-random.ts';
 import { runTicking } from './api-function.ts';
 import { sendAtRandom } from './arrivals.ts';
 import { createLiveStage } from './live-stage.ts';
@@ -94,14 +93,7 @@ export const SLOW_KEY_ROWS = Object.fromEntries(
 
 async function measureSlowKeys(load: Load, seed: number) {
   const stage = createLiveStage(seed);
-  const { random } = Math;
-  // The client's pauses.
-  Math.random = seededRandom(seed + 5);
-  try {
-    return await runTicking(stage, () => new SlowKeyRun(stage, load).measure(seed), TICK_MS);
-  } finally {
-    Math.random = random;
-  }
+  return await runTicking(stage, () => new SlowKeyRun(stage, load).measure(seed), TICK_MS);
 }
 
 class SlowKeyRun {

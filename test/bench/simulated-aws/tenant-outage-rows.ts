@@ -1,7 +1,6 @@
 /** Healthy tenants whose jobs sometimes fail once, beside tenants whose jobs all fail, each with its own error text. */
 import { Nack } from '../../../lib/client/work/nack.ts';
 import { decodeBatch } from '../../../lib/services/shared/record-headers.ts';
-import { seededRandom } from '../../support/seeded-random.ts';
 import { runTicking } from './api-function.ts';
 import { sendAtRandom } from './arrivals.ts';
 import { createLiveStage } from './live-stage.ts';
@@ -65,15 +64,11 @@ export const TENANT_OUTAGE_ROWS = Object.fromEntries(
 async function measureOutage(load: typeof DEFAULTS, seed: number) {
   const stage = createLiveStage(seed);
   const stop = new AbortController();
-  const { random } = Math;
-  // The client's pauses.
-  Math.random = seededRandom(seed + 5);
   try {
     const run = new OutageRun(stage, load);
     return await runTicking(stage, () => run.measure(seed, stop.signal), TICK_MS);
   } finally {
     stop.abort();
-    Math.random = random;
   }
 }
 

@@ -2,7 +2,6 @@
 
 import { SECONDS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
 import { Nack } from '../../../lib/client/work/nack.ts';
-import { seededRandom } from '../../support/seeded-random.ts';
 import { INVOKE_MS, runTicking } from './api-function.ts';
 import { createLiveStage } from './live-stage.ts';
 
@@ -63,14 +62,10 @@ export const WAITING_ROWS = Object.fromEntries(
 export async function measureWaiting(load: WaitingLoad, seed: number) {
   const stage = createLiveStage(seed);
   const stop = new AbortController();
-  const { random } = Math;
-  // The client's pauses.
-  Math.random = seededRandom(seed + 5);
   try {
     return await runTicking(stage, () => measure(stage, load, stop.signal), TICK_MS);
   } finally {
     stop.abort();
-    Math.random = random;
   }
 }
 
