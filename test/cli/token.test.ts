@@ -1,6 +1,6 @@
 /** `varve token` produces settings and tokens that the verifier accepts. */
 import { spawnSync } from 'node:child_process';
-import { statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { run } from '../../lib/cli/program.ts';
 import { openVerifier, parseAccessConfig } from '../../lib/server/config/access-config.ts';
@@ -30,7 +30,6 @@ test('tokens carry their scopes, survive a key rotation and expire', async () =>
       )
     ).stdout.trim();
   const old = await create();
-  expect((await token('keygen', env)).code).toBe(2);
   expect((await token('keygen --rotate', env)).code).toBe(0);
   const clock = createManualClock(Date.now() + 2 * 3_600_000);
   const verifier = await openVerifier(parseAccessConfig({ ...env, ...settings }), { clock });
@@ -43,6 +42,22 @@ test('tokens carry their scopes, survive a key rotation and expire', async () =>
   expect(statSync(`${env.VARVE_KEYS}/private-key.json`).mode & 0o777).toBe(0o600);
   await clock.advance(86_400_000);
   await expect(verifier.verify(old)).rejects.toThrow('expired');
+});
+
+test('a second keygen keeps the key and prints the same settings, so that a restarted server still needs tokens', async () => {
+  using folder = temporaryFolder();
+  const env = { VARVE_KEYS: folder.path };
+  const files = () =>
+    ['private-key.json', 'jwks.json'].map((name) => readFileSync(`${folder.path}/${name}`, 'utf8'));
+  const { stdout } = await token('keygen', env);
+  const created = files();
+
+  expect(await token('keygen', env)).toEqual({
+    code: 0,
+    stdout,
+    stderr: expect.stringContaining('--rotate'),
+  });
+  expect(files()).toEqual(created);
 });
 
 test.each([
