@@ -125,14 +125,14 @@ test.for([false, true])(
 describe('a failing partition', () => {
   const faultyTest = inProcess('faults in the store');
 
-  /** The first two commits to partition 2 fail, after they are stored if their effects are `possible`. */
-  async function openFailing(sideEffects: 'none' | 'possible') {
+  /** The first commits to partition 2 fail, after they are stored if their effects are `possible`. */
+  async function openFailing(sideEffects: 'none' | 'possible', count = 2) {
     let failures = 0;
     const api = createApiOn(
       (log) => ({
         ...log,
         async commit(appends) {
-          if (appends[0]?.stream !== 'o-2' || ++failures > 2) return await log.commit(appends);
+          if (appends[0]?.stream !== 'o-2' || ++failures > count) return await log.commit(appends);
           if (sideEffects === 'possible') await log.commit(appends);
           throw new StoreError('inside', { kind: 'timeout', sideEffects });
         },
@@ -159,6 +159,21 @@ describe('a failing partition', () => {
       expect(await partitionTexts(api)).toEqual(STORED);
     },
   );
+
+  faultyTest('LR61 D2: takes its own stored ids for duplicates after one failure', async () => {
+    const api = await openFailing('possible', 1);
+
+    const results = await publishAll(clientOf(api).publisher({ superStream: 'o', name: 'p' }));
+    expect(results.map(({ outcome, code }) => outcome ?? code)).toEqual([
+      'stored',
+      'stored',
+      'stored',
+      'duplicate',
+      'stored',
+      'duplicate',
+    ]);
+    expect(await partitionTexts(api)).toEqual(STORED);
+  });
 
   faultyTest('LR61 P7: without a name, fails only the messages that it may have', async () => {
     const api = await openFailing('possible');
