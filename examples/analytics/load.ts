@@ -13,7 +13,8 @@ await database.run(`
   CREATE TABLE IF NOT EXISTS cursors (stream TEXT PRIMARY KEY, cursor TEXT);
   CREATE TEMP TABLE page (place TEXT, user_id TEXT, stored_ms BIGINT, body TEXT)`);
 
-async function insert({ messages }: Page, onRepeat: 'IGNORE' | 'REPLACE'): Promise<void> {
+/** Only the first copy of an event writes its row, so a repeat never moves the event to another day. */
+async function insert({ messages }: Page): Promise<void> {
   const rows = await database.createAppender('page');
   for (const message of messages) {
     rows.appendVarchar(`${message.sourceId}:${message.offset}`);
@@ -24,10 +25,13 @@ async function insert({ messages }: Page, onRepeat: 'IGNORE' | 'REPLACE'): Promi
   }
   rows.closeSync();
   await database.run(`
-    INSERT OR ${onRepeat} INTO events
+    INSERT INTO events
     SELECT DISTINCT ON (id)
       coalesce(try(body->>'messageId'), place) AS id, user_id, try(body->>'event'), epoch_ms(stored_ms), body
-    FROM page ORDER BY id, stored_ms;
+    FROM page ORDER BY id, stored_ms
+    ON CONFLICT DO UPDATE
+      SET user_id = excluded.user_id, name = excluded.name, stored = excluded.stored, body = excluded.body
+      WHERE excluded.stored <= events.stored;
     DELETE FROM page`);
 }
 
@@ -39,7 +43,7 @@ async function loadNew(stream: string): Promise<void> {
   const from = String(saved.getRows()[0]?.[0] ?? 'first');
   for await (const page of varve.pages({ stream, from })) {
     await database.run('BEGIN');
-    await insert(page, 'IGNORE');
+    await insert(page);
     await database.run('INSERT OR REPLACE INTO cursors VALUES (?, ?)', [stream, page.cursor]);
     await database.run('COMMIT');
   }
@@ -48,7 +52,7 @@ async function loadNew(stream: string): Promise<void> {
 /** It deletes no row, so the events that retention has removed stay as they were loaded. */
 async function loadAgain(stream: string, from: Date): Promise<void> {
   const until = new Date(from.getTime() + DAY_MS);
-  for await (const page of varve.pages({ stream, from, until })) await insert(page, 'REPLACE');
+  for await (const page of varve.pages({ stream, from, until })) await insert(page);
 }
 
 const { partitions } = await varve.superStream('events').describe();

@@ -1,7 +1,7 @@
 /** Follows docs/analytics.md in the project `tarball`, which has the package. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { DatabaseSync } from 'node:sqlite';
 import { chromium } from 'playwright-core';
@@ -13,6 +13,14 @@ const PROJECT = 'tarball/analytics';
 const PURCHASES = IS_FULL ? 300_000 : 3_000;
 /** One each from curl and syslog-ng, and three from the page. */
 const OTHERS = 5;
+/** Varve would refuse a batch with one of these, or with a part of the long one. None has a user. */
+const ODD_LINES = [
+  'Error: no "cart"',
+  '{"messageId": "cut", "us',
+  '[1, 2]',
+  JSON.stringify({ messageId: 'long', text: 'x'.repeat(100_000) }),
+];
+const DIGEST_OF_ROWS = 'SELECT sum(hash(events)) FROM events';
 const PATIENT = { timeout: IS_FULL ? 600_000 : 90_000, interval: 250 };
 
 /** The first block is the set-up. */
@@ -61,14 +69,21 @@ async function visit(address: string, executablePath: string, isStored: () => Pr
   await expect.poll(isStored, PATIENT).toBe(true);
 }
 
-/** Each stored event, by partition and then by offset. */
+/** Each stored event that has a user, by partition and then by offset. */
 async function storedEvents(varve) {
   const events = [];
   for (const { stream } of (await varve.superStream('events').describe()).partitions)
     for await (const { messages } of varve.pages({ stream, from: 'first' }))
       for (const message of messages)
-        events.push({ stream, user: message.key, id: message.json().messageId });
+        if (message.key) events.push({ stream, user: message.key, id: message.json().messageId });
   return events;
+}
+
+function queryCommand(sql: string): string {
+  return `node --input-type=module -e "
+    import { DuckDBInstance } from '@duckdb/node-api';
+    const database = await (await DuckDBInstance.create('events.duckdb')).connect();
+    console.log((await database.runAndReadAll('${sql}')).getRows());"`;
 }
 
 function idsByUser(ids: Iterable<string>, userOf: Map<string, string>) {
@@ -94,6 +109,7 @@ export async function followAnalyticsGuide({ at, sh, env }) {
   const has = (count: number) => async () => (await storedEvents(varve)).length === count;
 
   expect(JSON.parse(await run(check))).toMatchObject({ stored: 1, unkeyed: 0, unsplit: 0 });
+  writeFileSync(at(PROJECT, 'app.jsonl'), `${ODD_LINES.join('\n')}\n`);
   const shipper = start(ship);
   await expect.poll(has(2), PATIENT).toBe(true);
   await shipper.kill();
@@ -116,9 +132,12 @@ export async function followAnalyticsGuide({ at, sh, env }) {
   start(consume);
   await tracked;
 
-  const total = `${PURCHASES + OTHERS} events of 2000 users`;
+  const total = `${PURCHASES + OTHERS + ODD_LINES.length} events of 2000 users`;
   expect(await run(load)).toBe(total);
+  const loaded = await run(queryCommand(DIGEST_OF_ROWS));
+  await run(queryCommand('UPDATE events SET name = NULL'));
   expect(await run(reprocess)).toBe(total);
+  expect(await run(queryCommand(DIGEST_OF_ROWS))).toBe(loaded);
   await described().toMatchObject({ lag: { messages: 0 } });
 
   const stored = await storedEvents(varve);
