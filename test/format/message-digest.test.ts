@@ -9,8 +9,8 @@ const record = (body, key?, routingKey?) => ({
   ...(routingKey && { routingKey: Buffer.from(routingKey) }),
 });
 
-test('M16: a digest is the CRC-32 of each key, routing key and body, after their lengths', () => {
-  // Of "1:k2:eu2:hi", and of that text followed by "0:0:0:".
-  expect(digestOf([record('hi', 'k', 'eu')])).toBe(1809850317);
-  expect(digestOf([record('hi', 'k', 'eu'), record('')])).toBe(1133451599);
+test('M16: a digest is the start of the SHA-256 of each key, routing key and body, after their lengths', () => {
+  // Of "1,2,2:keuhi", and of that text followed by "0,0,0:".
+  expect(digestOf([record('hi', 'k', 'eu')])).toBe(390978744);
+  expect(digestOf([record('hi', 'k', 'eu'), record('')])).toBe(2640330483);
 });

@@ -243,8 +243,13 @@ function testBeside() {
       await call(newer, `PUT ${path}`);
       const { settings } = await call(newer, `GET ${path}`);
       const { settings: echoed } = await call(older, `PUT ${path}`, settings);
-      expect(echoed).toMatchObject(settings);
-      expect((await call(newer, `PUT ${path}`, echoed)).settings).toEqual(settings);
+      // The older build shows an unset limit as its default, and declaring that sets it (S53).
+      const shown = {
+        ...settings,
+        ...(settings.max_in_flight === null && { max_in_flight: 1_000 }),
+      };
+      expect(echoed).toMatchObject(shown);
+      expect((await call(newer, `PUT ${path}`, echoed)).settings).toEqual(shown);
     }
   });
 
