@@ -2,8 +2,10 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { copyStore } from '../../lib/stores/embedded/maintenance/copy-store.ts';
 import { startServer } from '../../lib/testing/start-server.ts';
 import { archiveSteps, stepsFor } from '../support/archive-steps.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 import { readFixture, unpackFolder } from './fixture-file.ts';
 import { isUnavailable, unpackRelease } from './released-build.ts';
 
@@ -49,6 +51,29 @@ test.each(readdirSync(FOLDER))(
     });
   },
 );
+
+test('AR25: a served backup erases nothing in an archive of 0.12.0', {
+  timeout: 120_000,
+}, async () => {
+  const fixture = readFixture(new URL('0.12.0.json.gz', FOLDER));
+  using data = unpackFolder(fixture.data);
+  using files = unpackFolder(fixture.archive);
+  using backup = temporaryFolder();
+  await copyStore(data.path, backup.path);
+  async function eraseOn(folder: string) {
+    await using server = await startServer({ data: folder, onLog() {} });
+    const { client, varve, letters } = await stepsFor(server.url, files.path);
+    await client.stream('whole').delete();
+    return { ...(await varve('--erase', 'whole', '--yes')), letters: await letters() };
+  }
+
+  expect(await eraseOn(backup.path)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('--adopt'),
+    letters: 'abcde',
+  });
+  expect(await eraseOn(data.path)).toMatchObject({ ...PASSES, letters: 'cde' });
+});
 
 test.skipIf(isUnavailable(RELEASE_0_12))('AR12: 0.12.0 refuses the manifests', async () => {
   const { fill, archive, store } = await archiveSteps();

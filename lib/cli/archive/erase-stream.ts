@@ -4,7 +4,7 @@ import { quote } from '../../core/quote.ts';
 import { forEachAtOnce } from './at-once.ts';
 import { Journal, withJournal } from './journal.ts';
 import type { StreamPosition } from './manifests.ts';
-import { requireOwnService } from './own-service.ts';
+import { requireKnownService } from './own-service.ts';
 import { EMPTY_FILE_BYTES, RowWriter } from './rows.ts';
 import {
   type ArchiveStore,
@@ -53,7 +53,7 @@ async function erasableVersions(
 ): Promise<StoredVersion[]> {
   const streams = streamsNamed(journal, name);
   if (streams.length === 0) throw new Error(`the archive has no stream ${quote(name)}`);
-  await requireOwnService(client, journal.state);
+  await requireKnownService(client, journal.state);
   let versions: StoredVersion[] = [];
   for (const own of new Set(streams.map((stream) => stream.name))) {
     await requireDeleted(client, own);

@@ -16,6 +16,16 @@ export async function requireOwnService(client: Client, state: ArchiveState): Pr
     );
 }
 
+/** An erasure cannot be undone, so it takes no unknown copy on trust. Only a folder that was never restored has its store's id. */
+export async function requireKnownService(client: Client, state: ArchiveState): Promise<void> {
+  const isKnown = state.copy_id !== undefined;
+  await requireOwnService(client, state);
+  if (!isKnown && state.copy_id !== undefined && state.copy_id !== state.store_id)
+    throw new Error(
+      "nothing was erased, because this archive of 0.12.0 cannot yet tell its service from a clone or a backup. If this is the archive's service, run varve archive with --adopt once. Otherwise check --url, --stage or VARVE_URL",
+    );
+}
+
 /** Moves the archive to the client's copy of its store. Returns that copy's id. */
 export async function adoptService(client: Client, store: ArchiveStore): Promise<string> {
   await requireManifests(store);
