@@ -1,13 +1,16 @@
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
+import { HistorySample } from '../../../lib/stores/embedded/maintenance/history-sample.ts';
+import { MessageVerifier } from '../../../lib/stores/embedded/maintenance/verify-messages.ts';
 import { BEGINNING } from '../../../lib/stores/embedded/segments/due-segments.ts';
 import type { PieceRange } from '../../../lib/stores/embedded/segments/piece-table.ts';
 import { SegmentFiles } from '../../../lib/stores/embedded/segments/segment-files.ts';
 import { SegmentPacker } from '../../../lib/stores/embedded/segments/segment-packer.ts';
-import { at, batchOf } from '../../support/batches.ts';
+import { addSkipped } from '../../../lib/stores/embedded/segments/skipped-table.ts';
+import { at, batchOf, batchOfSize } from '../../support/batches.ts';
 import { noise } from '../../support/noise.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { openPackedStore, S, S_ID } from './packed-store.ts';
@@ -35,6 +38,19 @@ const runs = ({ database }: Store) =>
     .prepare('SELECT base FROM run ORDER BY base')
     .all()
     .map(({ base }) => base);
+
+/** Returns the damage that an audit finds, and accepts it. */
+async function skipDamage({ database, files }: Store): Promise<string[]> {
+  const found: string[] = [];
+  await new MessageVerifier(database, files).verify({
+    progress() {},
+    damaged({ what }, stream, damage) {
+      found.push(what);
+      addSkipped(database, stream, damage);
+    },
+  });
+  return found;
+}
 
 class WatchedFiles extends SegmentFiles {
   /** The first offsets of the finished files. */
@@ -114,6 +130,73 @@ describe('a packed segment', () => {
 
     expect(readdirSync(join(store.folder, 'segments/1')).map((name) => name.at(-1))).toEqual(['4']);
     expect(bases(read(store, 3))).toEqual([3, 4]);
+  });
+
+  test('FD50: a trim removes the files that were packed before it, and saved after it', () => {
+    const store = openStore(2 * MIB);
+    store.create({ segment_max_bytes: 4 * MIB });
+    for (let n = 0; n < 5; n++)
+      store.writer.commit([{ stream: S, batch: batchOf(noise(MIB)), timeMs: n }]);
+    const segment = store.due.toPack(BEGINNING)!;
+    const pieces = store.pack(segment);
+    store.writer.trim(S_ID, at(3));
+    store.sweepAll();
+
+    store.writer.savePacked({ ...segment, pieces });
+    store.sweepAll();
+
+    expect(readdirSync(join(store.folder, 'segments/1')).map((name) => name.at(-1))).toEqual(['4']);
+    expect(bases(read(store, 3))).toEqual([3, 4]);
+  });
+
+  test('FD2: a damaged index stays accepted after a trim into its file', async () => {
+    const store = openStore();
+    store.create({ segment_max_bytes: 30 });
+    store.publish([1, 2, 3, 4]);
+    store.packAll();
+    const file = store.files.pathOf({ stream: 1, first: 0, end: 3 });
+    truncateSync(file, statSync(file).size - 1);
+    expect(await skipDamage(store)).toHaveLength(1);
+
+    store.writer.trim(S_ID, at(1));
+    store.sweepAll();
+
+    expect(bases(read(store, 1, { end: 3 })).at(-1)).toBe(2);
+    expect(await skipDamage(store)).toEqual([]);
+  });
+
+  test('FD2: a damaged chunk stays accepted until a trim passes its run', async () => {
+    const store = openStore();
+    store.create({ segment_max_bytes: 30 });
+    const append = { stream: S, batch: batchOfSize(1, 10), timeMs: 1 };
+    store.writer.commit([append, { ...append, timeMs: 2 }]);
+    store.publish([3, 4]);
+    expect(runs(store)).toEqual([0, 2, 3]);
+    store.database.exec(
+      `UPDATE run SET chunks = unhex('FFFF' || substr(hex(chunks), 5)) WHERE base = 0`,
+    );
+    expect(await skipDamage(store)).toHaveLength(1);
+
+    for (const [before, packed] of [
+      [1, 0],
+      [2, 1],
+    ]) {
+      store.writer.trim(S_ID, at(before));
+      store.sweepAll();
+      expect(store.packAll()).toBe(packed);
+    }
+  });
+
+  test('T14: sampling ignores a trimmed file whose row still exists', () => {
+    const store = openStore();
+    store.create({ segment_max_bytes: 30 });
+    store.publish([1, 2, 3, 4]);
+    store.packAll();
+
+    store.writer.trim(S_ID, at(3));
+    store.files.remove({ stream: 1, first: 0, end: 3 });
+
+    expect(new HistorySample(store.database, store.files).error()).toBeUndefined();
   });
 
   test('T2: reads the same at every step of removing its runs', () => {

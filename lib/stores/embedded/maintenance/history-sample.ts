@@ -14,6 +14,7 @@ export class HistorySample {
   readonly #streams: StatementSync;
   readonly #range: StatementSync;
   readonly #chance: StatementSync;
+  readonly #retained: StatementSync;
 
   constructor(database: DatabaseSync, files: SegmentFiles) {
     this.#files = files;
@@ -26,6 +27,7 @@ export class HistorySample {
        WHERE stream = (SELECT min(stream) FROM piece WHERE stream >= ?)`,
     );
     this.#chance = database.prepare('SELECT abs(random() % ?) AS number');
+    this.#retained = database.prepare('SELECT 1 FROM stream WHERE no = ? AND first < ?');
   }
 
   /** Returns the corruption found in the sample, if any. */
@@ -40,9 +42,9 @@ export class HistorySample {
       reader.chunks(piece, reader.blockAt(piece, at));
       return undefined;
     } catch (error) {
-      if (error instanceof MissingPiece) return this.#pieces.has(piece) ? error : undefined;
-      if (error instanceof CorruptChunk) return error;
-      throw error;
+      if (!(error instanceof MissingPiece || error instanceof CorruptChunk)) throw error;
+      // The sweeper deletes a file before its row.
+      return this.#retained.get(piece.stream, piece.end) === undefined ? undefined : error;
     }
   }
 

@@ -89,8 +89,13 @@ export class RemovalQueue {
        ORDER BY first LIMIT ${STEP_SEGMENTS_MAX})`,
     );
     this.#deleteLastSegment = database.prepare('DELETE FROM segment WHERE stream = ?');
+    // The run or piece that contains the limit stays whole, and so does its damage.
     this.#deleteSkipped = database.prepare(
-      'DELETE FROM skipped WHERE stream = :no AND first < :below AND "end" <= :below',
+      `WITH kept (first) AS (SELECT min(first) FROM (SELECT :below AS first
+         UNION ALL SELECT min(base) FROM run WHERE stream = :no
+         UNION ALL SELECT min(first) FROM piece WHERE stream = :no))
+       DELETE FROM skipped WHERE stream = :no
+       AND first < (SELECT first FROM kept) AND "end" <= (SELECT first FROM kept)`,
     );
     this.#values = new RecordedValueTable(database);
     this.#keys = new IdempotencyKeyTable(database);

@@ -1,6 +1,7 @@
 /** Switches a segment from its runs to its packed files in one transaction. */
-import type { DatabaseSync } from 'node:sqlite';
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { RemovalQueue } from '../maintenance/removal-queue.ts';
+import { integerOf } from '../sqlite/row-values.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { PieceTable, type StoredPiece } from './piece-table.ts';
 import { SegmentTable } from './segment-table.ts';
@@ -18,12 +19,14 @@ export class PackedSegments {
   readonly #segments: SegmentTable;
   readonly #pieces: PieceTable;
   readonly #removals: RemovalQueue;
+  readonly #first: StatementSync;
 
   constructor(database: DatabaseSync, removals: RemovalQueue) {
     this.#database = database;
     this.#segments = new SegmentTable(database);
     this.#pieces = new PieceTable(database);
     this.#removals = removals;
+    this.#first = database.prepare('SELECT first FROM stream WHERE no = ?');
   }
 
   /** Returns false if the segment was dropped or is already packed. The caller then deletes the files. */
@@ -33,6 +36,9 @@ export class PackedSegments {
       for (const piece of pieces) this.#pieces.add(piece);
       this.#segments.setPacked(stream, first);
       this.#removals.addPacked(stream, first, end);
+      // A trim may have passed a piece since it was written.
+      const retained = integerOf(this.#first.get(stream) ?? {}, 'first');
+      if (pieces.some((piece) => piece.end <= retained)) this.#removals.addBelow(stream, retained);
       return true;
     });
   }
