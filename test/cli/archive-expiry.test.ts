@@ -1,6 +1,6 @@
 /** `varve archive --max-age`, and `maxAge` in a function. */
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { archiveHandler } from '../../lib/cli/archive/handler.ts';
 import { runArchive } from '../../lib/cli/archive/run-archive.ts';
@@ -88,6 +88,29 @@ test('AR19: an expiry that is interrupted verifies, and continues', async () => 
   });
   expect(await expire(1)).toMatchObject({ expired: 2, problems: [] });
   expect(await letters()).toBe('d');
+});
+
+test('AR19: an expiry leaves a file that no manifest has recorded', async () => {
+  const { runWith, varve, fill, letters } = await fourDays();
+  let hasFiles = false;
+  const killAfterFiles = (path, create) => {
+    if (path.startsWith('data/')) hasFiles = true;
+    else if (hasFiles) return Promise.reject(new Error('killed'));
+    return create();
+  };
+  await expect(runWith(killAfterFiles)).rejects.toThrow('killed');
+  await fill('other', 'e');
+  expect(await varve('--streams', 'other', '--max-age', '1D', '--yes')).toMatchObject(PASSES);
+  expect(await letters()).toBe('abcde');
+});
+
+test('AR19: an expiry leaves the files that are not the archive’s', async () => {
+  const { archive, expire, paths, destination } = await fourDays();
+  await archive();
+  const notes = join(destination, dirname((await paths())[0]), 'notes.txt');
+  writeFileSync(notes, 'mine');
+  expect(await expire(1)).toMatchObject({ expired: 3 });
+  expect(existsSync(notes)).toBe(true);
 });
 
 test('AR19: --verify passes beside an expiry', async () => {
