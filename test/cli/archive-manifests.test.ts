@@ -100,6 +100,24 @@ test('AR14: a gap that is recorded during the question stays open', async () => 
   expect(losses.map(({ status }) => status)).toEqual(['accepted', 'open']);
 });
 
+test('AR14: no loss is accepted while a manifest, which may record another, is missing', async () => {
+  const { client, fill, archive, varve, paths, store, destination } = await archiveSteps();
+  await fill('s', 'a');
+  await archive();
+  const gapManifest = manifestPath((await paths('manifests/')).length + 1);
+  for (let gaps = 0; gaps < 4; gaps++) {
+    await fill('s', 'X');
+    await client.stream('s').purge();
+    await archive();
+  }
+  expect(String(await store.read(gapManifest))).toContain('"gap"');
+  rmSync(join(destination, gapManifest));
+  expect(await varve('--accept-loss', 's', '--yes')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining(`${gapManifest} is missing`),
+  });
+});
+
 test('AR15: --verify keeps 32 downloads open', async () => {
   const { fill, archive, store } = await archiveSteps();
   for (let index = 0; index < 34; index++) await fill(`s${index}`, 'a');

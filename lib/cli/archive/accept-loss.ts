@@ -56,6 +56,12 @@ async function openLosses(
     if (stream && !file.excuse && (await store.digest(path)) === undefined)
       missing.push({ kind: 'missing', path, stream: stream.name, stream_id: id });
   });
+  // An acceptance also covers the losses that an unreadable manifest records.
+  const [damage] = history.findings;
+  if (damage)
+    throw new Error(
+      `nothing was accepted, because ${damage.path} is ${damage.problem}; put back the original`,
+    );
   const open = history.losses.filter((loss) => loss.status === 'open' && selected(loss.stream_id));
   return [...open.reverse(), ...missing];
 }
