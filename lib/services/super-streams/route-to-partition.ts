@@ -69,7 +69,7 @@ export function routedPartition(
   if (route.kind === 'key_required') {
     throw keyRequired(
       field,
-      `${field} is required, because this super stream partitions messages by key`,
+      `${field} is required, because this super stream partitions messages by key; for plain JSON, the parameter key_field names the field that has it`,
     );
   }
   throw new LogError(
