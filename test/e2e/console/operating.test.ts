@@ -25,11 +25,7 @@ test('the header and a dialog name the service, also through varve console', asy
   }
 });
 
-test('rewinds a consumer, and refuses an offset past the end', async ({
-  page,
-  url,
-  varve,
-}) => {
+test('rewinds a consumer, and refuses an offset past the end', async ({ page, url, varve }) => {
   await varve.stream('orders').publish([{ text: 'a' }, { text: 'b' }], { create: true });
   const consumer = varve.consumer({ stream: 'orders', name: 'audit' });
   await consumer.ack(1);

@@ -76,7 +76,11 @@ test('FD50: a running folder and its next backup hold nothing of a deleted strea
     await waitForSweep(folder);
     await api.maintain();
     await api.maintain();
-    expect([name, tracesIn(folder, name), erased.splice(0)]).toEqual([name, 0, [{ stream_id, fragments_possible: false }]]);
+    expect([name, tracesIn(folder, name), erased.splice(0)]).toEqual([
+      name,
+      0,
+      [{ stream_id, fragments_possible: false }],
+    ]);
   }
   const backup = newFolder();
   await copyStore(folder, backup);

@@ -92,11 +92,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     ...methodsOf(new RecordWriter(database)),
     ...methodsOf(new ExpiryWriter(database, removeStream, uptime)),
     ...groups,
-    commitWithChanges(appends: readonly Append[], saves: readonly GroupSave[]) {
-      const changes: ChangeOutcome[] = [];
-      const outcomes = commits.commit(appends, () => changes.push(...changeGroupsIn(saves)));
-      return { outcomes, changes };
-    },
+    commitWithChanges: committingChanges(commits, changeGroupsIn),
     ...methodsOf(new SuperStreamWriter(database, { removeStream })),
     savePolicies: savePolicies.bind(undefined, database),
     swapSmallItems: smallItems.swap.bind(smallItems),
@@ -118,6 +114,18 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     ...erasing,
     /** Runs one bounded step of reclaiming storage. Returns false if no work remains. */
     sweep: createSweep(database, removals, options.elapsedMs),
+  };
+}
+
+/** Writes appends and group changes in one transaction. */
+function committingChanges(
+  commits: Pick<CommitWriter, 'commit'>,
+  changeGroupsIn: GroupWriter['changeGroupsIn'],
+) {
+  return (appends: readonly Append[], saves: readonly GroupSave[]) => {
+    const changes: ChangeOutcome[] = [];
+    const outcomes = commits.commit(appends, () => changes.push(...changeGroupsIn(saves)));
+    return { outcomes, changes };
   };
 }
 
