@@ -2,8 +2,13 @@
 import { execFileSync } from 'node:child_process';
 import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type EmbeddedStore, openFolder } from '../../../lib/stores/embedded/embedded-store.ts';
+import {
+  ErasureTable,
+  FREE_PAGES,
+} from '../../../lib/stores/embedded/maintenance/erasure-table.ts';
 import { createSystemClock } from '../../../lib/system/system-clock.ts';
 import { at, batchOf, idOf, streamName } from '../../support/batches.ts';
 import { noise } from '../../support/noise.ts';
@@ -40,6 +45,19 @@ describe.each(['inline', 'worker'] as const)('a full disk, written %s', (writer)
     expect(await store.log.trim(idOf(1), 'next')).toMatchObject({ dropped: stored });
     await expect.poll(() => publishes(store), { timeout: 20_000 }).toBe(true);
     expect(await store.log.tail(S)).toMatchObject({ first: stored, next: stored + 1 });
+    await store.close();
+  });
+
+  test('FD51: the pages that a trim frees without overwriting them are left to its erasure', async () => {
+    const store = await open();
+    await fill(store);
+    await store.log.trim(idOf(1), 'next');
+    using database = new DatabaseSync(join(disk.path, 'data/varve.db'), { readOnly: true });
+    const due = () => new ErasureTable(database).due();
+
+    await expect
+      .poll(due, { timeout: 20_000 })
+      .toContainEqual(expect.objectContaining({ stream: FREE_PAGES }));
     await store.close();
   });
 

@@ -225,8 +225,8 @@ const DEATHS = {
   },
 };
 
-async function followDeaths(cause, diskMib, route?: Route) {
-  const rig = await startOnDisk(diskMib, route);
+async function followDeaths(cause, route?: Route) {
+  const rig = await startOnDisk(24, route);
   await openSource(rig, 'queue');
   const accepted = await fill(rig, QUEUE);
   await DEATHS[cause](rig);
@@ -245,13 +245,25 @@ async function followDeaths(cause, diskMib, route?: Route) {
 
 test.for(Object.keys(DEATHS))(
   'FD27 FD31: %s beyond half of the reserve wait, and the printed space is enough',
-  (cause) => followDeaths(cause, 24),
+  (cause) => followDeaths(cause),
 );
 
 test('FD28 DL20: messages wait for room in their keeping queue, and the printed space is enough', () =>
-  followDeaths('rejections', 24, KEEPING_QUEUES['queue']));
+  followDeaths('rejections', KEEPING_QUEUES['queue']));
 
-fullTest('FD27 FD31: the same holds on a disk of 100 MiB', () => followDeaths('rejections', 100));
+fullTest(
+  'FD27 FD50: on a disk of 100 MiB, a queue frees room for its own dead letters',
+  async () => {
+    const rig = await startOnDisk(100);
+    await openSource(rig, 'queue');
+    const accepted = await fill(rig, QUEUE);
+    await DEATHS.rejections(rig);
+
+    await expect.poll(async () => (await rig.ok(`GET ${QUEUE}`)).dead_lettering, PATIENCE).toBe(0);
+    await expectRecovery(rig);
+    await expectEachOnce(rig, accepted);
+  },
+);
 
 test('FD27: a redrive leaves the reserve alone', async () => {
   const rig = await startOnDisk(24);

@@ -1,7 +1,7 @@
 /** Finishes the erasures whose rows SQLite has overwritten, without holding up writes for long (SPEC FD50, FD51). */
 import type { Telemetry } from '../../../ports/telemetry.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
-import { EARLIER_PAGES, type Erasure, type ErasureTable } from './erasure-table.ts';
+import { type Erasure, type ErasureTable, FREE_PAGES } from './erasure-table.ts';
 
 /** Writes wait for a rewrite, which takes about 60 ms of CPU time at this size, and writes the database three times. */
 export const REWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
@@ -42,7 +42,7 @@ export class Eraser {
     const { table, writer } = this.#dependencies;
     const erasures = table.due();
     if (erasures.length === 0) return undefined;
-    if (erasures.some(({ stream }) => stream === EARLIER_PAGES))
+    if (erasures.some(({ stream }) => stream === FREE_PAGES))
       while (await writer.call('releaseAllPages')) if (signal.aborted) return undefined;
     const isRewritten = table.usedBytes() <= REWRITTEN_BYTES_MAX && table.hasRoom();
     if (isRewritten) await writer.call('rewrite');

@@ -10,8 +10,11 @@ import { integerOf, isNull, textOf } from '../sqlite/row-values.ts';
 import { toStoreError } from '../sqlite/sqlite-error.ts';
 import { transact } from '../sqlite/transaction.ts';
 
-/** Stands for the free pages of an earlier release, which did not overwrite them. No stream has this number. */
-export const EARLIER_PAGES = 0;
+/** Stands for free pages that were not overwritten, by an earlier release or on a full disk. No stream has this number. */
+export const FREE_PAGES = 0;
+
+/** Overwritten pages pass through the log. This is room for several steps of a removal. */
+const OVERWRITING_BYTES = 64 * 1024 * 1024;
 
 /** The messages of a stream or queue below an offset. */
 export interface Erasure {
@@ -33,6 +36,33 @@ export class ErasureTable {
     this.#database
       .prepare('INSERT OR REPLACE INTO erasure VALUES (?, ?, ?)')
       .run(stream, below, id ?? null);
+  }
+
+  /** Runs a transaction that deletes messages. On a nearly full disk it must free space, so its pages are released instead of overwritten. */
+  deleting<Result>(work: () => Result): Result {
+    const database = this.#database;
+    if (this.#canOverwrite()) return transact(database, work);
+    database.exec('PRAGMA secure_delete = FAST');
+    try {
+      return transact(database, () => {
+        const before = pragma(database, 'freelist_count');
+        const result = work();
+        // A new row each time, because a running erasure may be about to drop the last.
+        if (pragma(database, 'freelist_count') > before)
+          database.exec(`INSERT INTO erasure SELECT ${FREE_PAGES}, coalesce(max(below), 0) + 1, NULL
+            FROM erasure WHERE stream = ${FREE_PAGES}`);
+        return result;
+      });
+    } finally {
+      database.exec('PRAGMA secure_delete = ON');
+    }
+  }
+
+  #canOverwrite(): boolean {
+    if (this.#database.location() === null) return true;
+    const { free, reserved } = diskSpace(this.#folder());
+    // Some file systems report no size.
+    return reserved === 0 || free >= reserved + OVERWRITING_BYTES;
   }
 
   /** Those whose rows and files are gone. An earlier release recorded no stream's number, so its erasures have a negative one. */

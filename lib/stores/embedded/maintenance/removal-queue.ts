@@ -11,7 +11,7 @@ import { RecordedValueTable } from '../publish/recorded-value-table.ts';
 import { PieceTable } from '../segments/piece-table.ts';
 import type { SegmentFiles } from '../segments/segment-files.ts';
 import { integerOf, type Row, textOf } from '../sqlite/row-values.ts';
-import { transact } from '../sqlite/transaction.ts';
+import { ErasureTable } from './erasure-table.ts';
 
 /** A step blocks commits, so one stream's part of it is limited to about 10 ms. */
 const STEP_RUNS_MAX = 256;
@@ -41,7 +41,7 @@ export function countRemovals(database: DatabaseSync): number {
 }
 
 export class RemovalQueue {
-  readonly #database: DatabaseSync;
+  readonly #erasures: ErasureTable;
   readonly #options: RemovalOptions;
   readonly #pieces: PieceTable;
   readonly #consumers: ConsumerRows;
@@ -64,7 +64,7 @@ export class RemovalQueue {
   #lastServed = -ALL;
 
   constructor(database: DatabaseSync, options: RemovalOptions = {}) {
-    this.#database = database;
+    this.#erasures = new ErasureTable(database);
     this.#options = options;
     this.#pieces = new PieceTable(database);
     this.#consumers = new ConsumerRows(database);
@@ -149,7 +149,7 @@ export class RemovalQueue {
 
   /** Gives the next streams one turn each, in one transaction. Returns false if the queue is empty. */
   step(hasTime: () => boolean): boolean {
-    return transact(this.#database, () => {
+    return this.#erasures.deleting(() => {
       const served = new Set<number>();
       do {
         const due = this.#next.get(this.#lastServed) ?? this.#next.get(-ALL);

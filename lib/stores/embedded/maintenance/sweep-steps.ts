@@ -26,7 +26,7 @@ export function createSweep(
   };
 }
 
-/** One step of releasing every free page, because those of an earlier release still hold deleted data. Returns false if none is left. */
+/** One step of releasing every free page, because some still hold deleted data. Returns false if none is left. */
 export function releaseAllPages(database: DatabaseSync): boolean {
   const endMs = performance.now() + STEP_MS_MAX;
   return releaseFreePages(database, () => performance.now() < endMs, 'any');

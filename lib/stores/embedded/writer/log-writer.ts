@@ -50,7 +50,7 @@ export type LogWriter = ReturnType<typeof createLogWriter>;
 export function createLogWriter(database: DatabaseSync, options: LogWriterOptions = {}) {
   const { checkSpace = () => {}, packBytesMin = Number.MAX_SAFE_INTEGER } = options;
   const removals = new RemovalQueue(database, options);
-  const { erase, ...erasing } = erasureSteps(database, options);
+  const { erase, deleting, ...erasing } = erasureSteps(database, options);
   const uptime = new UptimeTable(database);
   const retention = new SegmentRetention(database, { removals, uptime }, options.maintainEveryMs);
   // The destructured methods run inside another write's transaction, so they stay out of the table.
@@ -103,9 +103,9 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
       return transact(database, () => writes.map((write) => schedules.save(write, delay)));
     },
     probeDisk: (): void => probeDisk(database),
-    cancelDelayed: (ids: readonly DelayedId[]) => transact(database, () => delayed.cancel(ids)),
+    cancelDelayed: (ids: readonly DelayedId[]) => deleting(() => delayed.cancel(ids)),
     dropOrphans: (): number => {
-      const count = transact(database, () => delayed.deleteOrphans());
+      const count = deleting(() => delayed.deleteOrphans());
       // The sweeper returns the freed pages to the file system.
       if (count > 0) options.enqueued?.();
       return count;
@@ -134,6 +134,7 @@ function erasureSteps(database: DatabaseSync, { files }: RemovalOptions) {
   return {
     // A store in memory has no file to erase.
     erase: (erasure: Erasure): void => files && erasures.add(erasure),
+    deleting: erasures.deleting.bind(erasures),
     releaseAllPages: (): boolean => releaseAllPages(database),
     rewrite: (): void => erasures.rewrite(),
     finishErasure: (due: readonly Erasure[]): boolean => erasures.finish(due),
