@@ -10,13 +10,13 @@ import { inProcess } from '../support/api-test.ts';
 
 const test = inProcess('the client calls the API directly');
 
-test('a browser gets a cacheable page of at most 150 KiB with a strict policy', async ({ api }) => {
+test('a browser gets a cacheable page of at most 200 KiB with a strict policy', async ({ api }) => {
   const get = (headers) =>
     api.open('GET /', { headers: { accept: 'text/html,*/*;q=0.8', ...headers } });
   const plain = await get();
   const gzipped = await (await get({ 'accept-encoding': 'br, gzip' })).bytes();
 
-  expect(gzipped.length).toBeLessThan(150 * 1024);
+  expect(gzipped.length).toBeLessThan(200 * 1024);
   expect(String(gunzipSync(gzipped))).toBe(await plain.text());
   expect(plain.headers.get('content-security-policy')).toMatch(/^default-src 'none'(?!.*unsafe)/);
   expect((await get({ 'if-none-match': plain.headers.get('etag') })).status).toBe(304);

@@ -32,10 +32,14 @@ function miscasedHeader(headers: Fields, fieldPath: string): Misreading | undefi
   };
 }
 
+export function hasSpacedValue(values: string): boolean {
+  return /(?:^|,)\s|\s(?:,|$)/.test(values);
+}
+
 /** Explains a filter value with spaces around it, which no filter matches (SPEC IN3). */
 function spacedFilterValue(headers: Fields, fieldPath: string): Misreading | undefined {
   const values = headers[FILTER_VALUE];
-  if (typeof values !== 'string' || !/(?:^|,)\s|\s(?:,|$)/.test(values)) return undefined;
+  if (typeof values !== 'string' || !hasSpacedValue(values)) return undefined;
   return {
     field: `${fieldPath}.headers.${FILTER_VALUE}`,
     message: `${fieldPath}: header ${FILTER_VALUE} is ${quote(values)}, but no filter matches a value with spaces around it; write a list as north,south`,

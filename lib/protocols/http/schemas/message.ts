@@ -5,6 +5,7 @@
 
 import * as z from 'zod';
 import { DELAY_MS_MAX } from '../../../core/delayed/delay.ts';
+import { hasSpacedValue } from '../../../core/log/header-warnings.ts';
 import { IDEMPOTENCY_KEY_BYTES_MAX, KEYS_PER_REQUEST_MAX } from '../../../core/log/idempotency.ts';
 import { CONTENT_TYPE_BYTES_MAX } from '../../../core/log/limits.ts';
 import { lazy } from './lazy.ts';
@@ -99,7 +100,11 @@ export const publishMessage = lazy(() =>
       ...sharedFields(),
       headers: z
         .object({
-          'x-stream-filter-value': z.string().optional(),
+          'x-stream-filter-value': z
+            .string()
+            .refine((values) => !hasSpacedValue(values))
+            .optional()
+            .describe('Comma-separated values, without spaces around them.'),
           CC: z.array(z.string()).optional(),
           BCC: z.array(z.string()).optional(),
         })
