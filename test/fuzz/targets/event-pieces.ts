@@ -28,7 +28,7 @@ export const eventPieces = plainTarget('event-pieces', 20_000, (chance) => {
   const events = cut(chance, source).flatMap((piece) => {
     // A socket reader may reuse its buffer.
     const reused = piece.slice();
-    const found = parser.push(reused).map(({ name, data }) => ({ name, data: data.slice() }));
+    const found = parser.push(reused).map((event) => ({ ...event, data: event.data.slice() }));
     return found;
   });
   assert.deepEqual(events, new EventParser().push(source));

@@ -141,5 +141,5 @@ function randomQuery(chance: Chance): string {
 function checkQueries(url: string): void {
   attempt(LogError, () => parseQuery(url, publishQuerySchema));
   attempt(LogError, () => listOptions(parseQuery(url, listQuery())));
-  attempt(LogError, () => startRequest(parseQuery(url, readSchema)));
+  attempt(LogError, () => startRequest(parseQuery(url, readSchema), { source: undefined }));
 }
