@@ -58,7 +58,7 @@ export function archiveHandler(options: ArchiveOptions): ArchiveHandler {
   };
 }
 
-/** A function has nobody to ask, so only the command can agree to a loss. */
+/** A function cannot prompt, so only the command can accept a loss. */
 function expiryOf({ maxAge, destination, streams }: ArchiveOptions): Expiry | undefined {
   if (maxAge === undefined) return undefined;
   const parsed = parseMaxAge(maxAge);

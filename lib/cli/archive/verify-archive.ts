@@ -20,7 +20,7 @@ export interface Verification {
   /** Vouches for every earlier manifest and file. */
   readonly newest_sha256: string | null;
   readonly findings: readonly Finding[];
-  /** What has passed the archive's age, and is gone. */
+  /** The data that was removed for its age. */
   readonly expired: { readonly files: number; readonly messages: number };
   /** Both oldest first. */
   readonly losses: readonly Loss[];

@@ -1,4 +1,4 @@
-/** What key order costs: a claim that meets a key in flight defers that key's messages, in rows (SPEC S13). */
+/** The cost of key order: a claim that meets a key in flight defers that key's messages, in rows (SPEC S13). */
 import type { Units } from './operation-units.ts';
 import { keysOf } from './volume.ts';
 import type { Workload } from './workload.ts';

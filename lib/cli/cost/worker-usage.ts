@@ -1,4 +1,4 @@
-/** What the `work()` loops of a group use in a month, with handlers that take no time. */
+/** The monthly usage of a group's `work()` loops, with handlers that take no time. */
 import { CPU_MS, computingMs, elapsedMs } from './function-cpu.ts';
 import { chanceOf, conflicts, DEFERRAL_UNITS } from './key-conflicts.ts';
 import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';

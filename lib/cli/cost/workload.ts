@@ -26,7 +26,7 @@ export interface Workload {
   readonly streams: number;
   /** Each stream is a super stream with this many. */
   readonly partitions?: number;
-  /** Of each stream, all equally busy. No flag sets it. */
+  /** The number of equally busy keys in each stream. No flag sets it. */
   readonly keys?: number;
   /** Each reader reads every stream. */
   readonly readers: number;

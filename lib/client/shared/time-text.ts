@@ -9,7 +9,7 @@ export interface TemporalDuration {
   readonly [Symbol.toStringTag]: 'Temporal.Duration';
 }
 
-/** What RFC 9557 adds after a time's offset, such as `[Europe/Berlin]`. 0.12.0 refuses it. */
+/** The RFC 9557 suffix after a time's offset, such as `[Europe/Berlin]`. 0.12.0 refuses it. */
 const ZONE_SUFFIX = /(?<=\d(?:Z|[+-]\d\d:\d\d))(?:\[[^[\]]+\])+$/i;
 
 /** Leaves any other value as it is. */

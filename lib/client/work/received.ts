@@ -17,7 +17,7 @@ import {
   textOf,
 } from '../shared/message-object.ts';
 
-/** What the messages of one batch share. */
+/** The values that all messages of one batch share. */
 interface Origin {
   readonly sourceId?: string | undefined;
   readonly partition?: number | undefined;

@@ -10,7 +10,7 @@ import { type GroupSettings, inFlightMaxOf, isSerial } from '../groups/group.ts'
 import type { CallResult, PushTarget } from './target.ts';
 
 export interface Growth {
-  /** What the handler has shown that it finishes in time. */
+  /** The batch size that the handler has finished in time. */
   readonly size: number;
   /** No call grows until this many messages have been sent in small calls, which then include those of a failed one. */
   readonly suspects: number;

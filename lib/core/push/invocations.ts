@@ -51,7 +51,7 @@ export function roomFor(own: Load, { bytes, calls, targets, streams }: Held): nu
   return Math.max(CALLS_MAX - calls, Math.ceil(CALLS_MAX / shares) - own.calls);
 }
 
-/** What the encoding of a call adds to each message, whatever its size. */
+/** The fixed overhead of each message in an encoded call. */
 export const ENCODED_MESSAGE_BYTES = 1_024;
 
 /** A claim that begins below half of the limit can double by its encoding, so grown calls stay within it (SPEC PU69). */
