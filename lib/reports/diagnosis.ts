@@ -364,6 +364,10 @@ export function diagnoseCache({ early_eviction: eviction }: QueueInfo | StreamIn
   return [{ tone: 'warn', text, advice }];
 }
 
+export function isUnconsumed({ members, unacknowledged, push }: QueueInfo): boolean {
+  return members + unacknowledged === 0 && !push;
+}
+
 function diagnoseBacklog(
   queue: QueueInfo,
   isDeadLetterQueue: boolean,
@@ -372,7 +376,7 @@ function diagnoseBacklog(
   const { depth, retrying, push } = queue;
   const members = queue.members + queue.unacknowledged;
   // Dead letters wait for a person, not for a worker.
-  if (isDeadLetterQueue && members === 0 && !push)
+  if (isDeadLetterQueue && isUnconsumed(queue))
     return depth > 0 ? [{ tone: 'warn', text: plural(depth, 'dead letter') }] : [];
   // An MQTT session keeps messages while its client is offline.
   if (queue.type === 'mqtt' && members === 0) return [];

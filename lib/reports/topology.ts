@@ -1,9 +1,12 @@
 /** Recognizes partitions and dead-letter queues, which the API lists as ordinary streams and queues. */
 
-import type { Client, GroupInfo, QueueInfo } from '../client/connect.ts';
+import type { Binding, Client, GroupInfo, QueueInfo } from '../client/connect.ts';
 import { HIDDEN_NAME } from './dead-letter-text.ts';
 import type { Finding } from './diagnosis.ts';
 import { loadEach, optional } from './loading.ts';
+import { effectiveValues } from './setting-text.ts';
+
+type Bindings = readonly Binding[];
 
 /** One page of a list. */
 export const LISTED_MAX = 1_000;
@@ -20,6 +23,42 @@ export async function partitionOwners(client: Client): Promise<Map<string, strin
   );
 }
 
+export interface DeadLetterRoute {
+  readonly exchange: string;
+  /** Without one, a letter keeps its own routing key. */
+  readonly key: string | undefined;
+}
+
+export function deadLetterRouteOf(
+  settings: Readonly<Record<string, unknown>>,
+): DeadLetterRoute | undefined {
+  const { dead_letter_exchange: exchange, dead_letter_routing_key: key } = settings;
+  if (typeof exchange !== 'string') return undefined;
+  return { exchange, key: typeof key === 'string' ? key : undefined };
+}
+
+/** Whether the route's key is the name of a queue. */
+export function isDirect({ exchange }: { readonly exchange: unknown }): boolean {
+  return exchange === '' || exchange === 'amq.default';
+}
+
+export async function loadBindings(client: Client, exchange: string): Promise<Bindings> {
+  if (isDirect({ exchange }) || exchange === HIDDEN_NAME) return [];
+  const listing = client.exchange(exchange).bindings({ limit: LISTED_MAX });
+  return (await optional(Array.fromAsync(listing))) ?? [];
+}
+
+/** An exchange can also carry ordinary traffic, under other keys. */
+export function queuesOnRoute(route: DeadLetterRoute, bindings: Bindings): string[] {
+  const { key } = route;
+  if (isDirect(route)) return key ? [key] : [];
+  const matching = bindings.filter(
+    ({ destination_type: type, routing_key: bound }) =>
+      type === 'queue' && (!key || key === bound || /^$|[#*]/.test(bound)),
+  );
+  return [...new Set(matching.map(({ destination }) => destination))];
+}
+
 /**
  * The queues that receive the dead letters of these queues and groups. A queue that dead-letters in turn is part of
  * a retry loop instead.
@@ -29,29 +68,17 @@ export async function deadLetterQueues(
   queues: readonly Pick<QueueInfo, 'name' | 'effective_settings'>[],
   groups: readonly Pick<GroupInfo, 'settings'>[],
 ): Promise<Set<string>> {
-  const routes = [
-    ...queues.map(({ effective_settings: all }) => [
-      all['dead_letter_exchange']?.value,
-      all['dead_letter_routing_key']?.value,
-    ]),
-    ...groups.map(({ settings }) => [
-      settings['dead_letter_exchange'],
-      settings['dead_letter_routing_key'],
-    ]),
-  ];
-  const exchanges = new Set(routes.flatMap(([name]) => (name ? `${name}` : [])));
-  const bound = await loadEach([...exchanges], undefined, (name) =>
-    optional(Array.fromAsync(client.exchange(name).bindings({ limit: LISTED_MAX }))),
+  const ofQueues = queues.map((one) => deadLetterRouteOf(effectiveValues(one.effective_settings)));
+  const routes = [...ofQueues, ...groups.map(({ settings }) => deadLetterRouteOf(settings))].filter(
+    (route) => route !== undefined,
   );
-  const names = new Set(routes.flatMap(([name, key]) => (name === '' && key ? `${key}` : [])));
-  for (const { destination, destination_type, routing_key, source } of bound.flat()) {
-    // An exchange can also carry ordinary traffic, under other keys.
-    const matches = ([name, key]: unknown[]) =>
-      name === source && (!key || key === routing_key || /^$|[#*]/.test(routing_key));
-    if (destination_type === 'queue' && routes.some(matches)) names.add(destination);
-  }
-  for (const [at, { name }] of queues.entries())
-    if (typeof routes[at]?.[0] === 'string') names.delete(name);
+  const exchanges = [...Map.groupBy(routes, ({ exchange }) => exchange)];
+  const reached = await loadEach(exchanges, undefined, async ([exchange, alike]) => {
+    const bindings = await loadBindings(client, exchange);
+    return alike.flatMap((route) => queuesOnRoute(route, bindings));
+  });
+  const names = new Set(reached.flat());
+  for (const [at, { name }] of queues.entries()) if (ofQueues[at]) names.delete(name);
   return names;
 }
 
@@ -61,10 +88,10 @@ export async function diagnoseRoute(
   exchange: unknown,
   key: unknown,
 ): Promise<Finding[]> {
-  const isDirect = exchange === '' || exchange === 'amq.default';
-  const name = isDirect ? key : exchange;
+  const isToQueue = isDirect({ exchange });
+  const name = isToQueue ? key : exchange;
   if (typeof name !== 'string' || name === HIDDEN_NAME) return [];
-  for (const kind of isDirect ? (['queue', 'stream'] as const) : (['exchange'] as const)) {
+  for (const kind of isToQueue ? (['queue', 'stream'] as const) : (['exchange'] as const)) {
     const isMissing = await client[kind](name)
       .describe()
       .then(
@@ -73,7 +100,7 @@ export async function diagnoseRoute(
       );
     if (!isMissing) return [];
   }
-  const noun = isDirect ? 'queue' : 'exchange';
+  const noun = isToQueue ? 'queue' : 'exchange';
   const advice = `sends dead letters to the ${noun} ${JSON.stringify(name)}, which does not exist, and so keeps them itself; create it, or correct the setting`;
   return [{ tone: 'warn', text: `dead-letter ${noun} is missing`, advice }];
 }

@@ -1,8 +1,9 @@
 /** `varve groups`: settings, lag, dead messages and positions of consumer groups. */
 
 import type { Command } from 'commander';
-import type { Client } from '../../client/connect.ts';
+import type { Client, GroupInfo } from '../../client/connect.ts';
 import type { Group } from '../../client/resources/group.ts';
+import { backlogOf } from '../../reports/backlog.ts';
 import { errorText } from '../../reports/diagnosis.ts';
 import { loadEach, optional } from '../../reports/loading.ts';
 import { planDead } from '../../reports/plans.ts';
@@ -66,9 +67,13 @@ export function addGroups(program: Command, context: Context): void {
     (isSuper() ? context.client.superStream(stream) : context.client.stream(stream)).groups(
       options,
     );
+  async function infoOf(stream: string, name: string): Promise<GroupInfo> {
+    const info = await group(stream, name).info();
+    return { ...info, depth: backlogOf(info) };
+  }
   async function* described(stream: string, only: string | undefined) {
     for await (const { name } of only ? [{ name: only }] : list(stream))
-      yield await group(stream, name).info();
+      yield await infoOf(stream, name);
   }
 
   countedListCommand(groups)
@@ -77,8 +82,8 @@ export function addGroups(program: Command, context: Context): void {
     .action((stream, { counts, ...options }) =>
       context.listCounted(
         list(stream, options),
-        'name mode=settings.mode ordering=settings.ordering lag=lag.messages inflight ready dead members=members.length',
-        counts && (({ name }) => group(stream, name).info()),
+        'name mode=settings.mode ordering=settings.ordering backlog=depth inflight ready dead members=members.length',
+        counts && (({ name }) => infoOf(stream, name)),
       ),
     );
   withReceive(groups.command('receive <stream> <group>')).action((stream, name, options) =>
@@ -90,7 +95,7 @@ export function addGroups(program: Command, context: Context): void {
     .action((stream, name) =>
       context.list(
         described(stream, name),
-        'name lag=lag.messages lag_ms=lag.ms ready inflight deferred dead dropped members=members.length',
+        'name backlog=depth lag=lag.messages lag_ms=lag.ms ready inflight deferred dead dropped members=members.length',
       ),
     );
   addSettings(groups, context, group);

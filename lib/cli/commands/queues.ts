@@ -9,6 +9,7 @@ import type {
 } from '../../client/resources/waiting-messages.ts';
 import { UsageError } from '../../core/usage-error.ts';
 import { commandLine } from '../../reports/command-line.ts';
+import { listDescribed } from '../../reports/described-queues.ts';
 import { discardText } from '../../reports/discard-text.ts';
 import { keptTotal } from '../../reports/kept.ts';
 import { optional } from '../../reports/loading.ts';
@@ -39,7 +40,7 @@ import { confirmRemoval, delayedField } from '../shared/delayed-look.ts';
 import { withFairness, withRateSetting } from '../shared/fairness.ts';
 import { updateGuarded, withGuard } from '../shared/guard-removals.ts';
 import { progressLines, runChanging } from '../shared/progress.ts';
-import { inEffect, listedInEffect } from '../shared/settings-in-effect.ts';
+import { inEffect } from '../shared/settings-in-effect.ts';
 import { printErrorCounts, withErrorFlags } from './errors.ts';
 import { discardKept, listKept, redriveKept } from './kept.ts';
 import { messageLines } from './read.ts';
@@ -73,17 +74,16 @@ export function addQueues(program: Command, context: Context): void {
   const queue = (name: string) => context.client.queue(name);
   countedListCommand(queues)
     .description('list queues')
-    .action(({ counts, ...options }) =>
-      context.listCounted(
-        listedInEffect(context, context.client.queues(options)),
+    .action(async ({ counts, ...options }) => {
+      const describe = (name: string) => optional(queue(name).describe());
+      const listed = counts
+        ? await listDescribed(context.client, options, describe)
+        : await Array.fromAsync(context.client.queues(options));
+      await context.list(
+        listed.map((one) => inEffect(context, one)),
         'name type created=created_at settings ready unacknowledged members',
-        counts &&
-          (({ name }) =>
-            queue(name)
-              .describe()
-              .then((info) => inEffect(context, info))),
-      ),
-    );
+      );
+    });
   withSettings(queues.command('create <queue>'))
     .description('create a queue unless it exists')
     .option('--max-priority <number>', 'deliver by priority, up to this one', integer)

@@ -36,6 +36,8 @@ export interface ErrorCounts {
     readonly group: string;
     readonly count: number;
   }[];
+  /** In a queue, the dead letters of queues, by the queue that they died in. */
+  readonly queues?: readonly { readonly queue: string; readonly count: number }[];
   /** With `keys`, the same messages by key. */
   readonly keys?: KeyCounts;
   /** Whether further messages are not in these counts. */
@@ -81,11 +83,13 @@ export function addErrorCounts(total: ErrorCounts, part: ErrorCounts): ErrorCoun
   const groups = addCounts([total.groups, part.groups], ({ stream, group }) =>
     JSON.stringify([stream, group]),
   );
+  const queues = addCounts([total.queues, part.queues], ({ queue }) => queue);
   const keys =
     total.keys && part.keys ? addKeyCounts(total.keys, part.keys) : (total.keys ?? part.keys);
   return {
     items: items.sort((a, b) => b.count - a.count).slice(0, TYPES_MAX),
     ...(groups.length > 0 && { groups }),
+    ...(queues.length > 0 && { queues }),
     ...(keys && { keys }),
     has_more: total.has_more || part.has_more || items.length > TYPES_MAX,
   };

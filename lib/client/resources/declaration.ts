@@ -34,7 +34,7 @@ const FORMS = {
   group: {
     evidence: ['settings name created_at', 'settings lag inflight deferred'],
     reported:
-      'stream super_stream group_id committed claimed lag ready inflight deferred dead dropped kept waiting_keys_full top_keys oldest push members partitions dead_left_behind clamped',
+      'stream super_stream group_id committed claimed depth lag ready inflight deferred dead dropped kept waiting_keys_full top_keys oldest push members partitions dead_left_behind clamped',
   },
   exchange: { evidence: ['exchange_id'], reported: 'exchange_id binding_count kept' },
   binding: { evidence: ['properties_key'], reported: 'properties_key source' },

@@ -107,7 +107,9 @@ export interface KeptCount {
 
 export interface GroupDescription {
   readonly settings: JsonMembers;
-  /** The number of unprocessed messages and the age of the oldest. */
+  /** The backlog: messages that are neither finished nor dead. A service before 0.13.0 omits it. */
+  readonly depth?: number;
+  /** The messages from the committed offset on, which can include finished ones, and the age of the first. */
   readonly lag: { readonly messages: number; readonly ms: number };
   /** Messages awaiting redelivery: failed, delayed, released or with an expired lease. */
   readonly ready: number;
@@ -134,6 +136,7 @@ export interface GroupDescription {
 export function parseDescription(bytes: Uint8Array): GroupDescription {
   const {
     settings,
+    depth,
     lag,
     ready,
     inflight,
@@ -146,6 +149,7 @@ export function parseDescription(bytes: Uint8Array): GroupDescription {
   }: GroupDescription = parseText(bytes);
   return {
     settings,
+    ...(depth !== undefined && { depth }),
     lag,
     ready,
     inflight,

@@ -20,7 +20,7 @@ import type { Duration, GroupSettings, KeptCount, KeyLoad } from './group-settin
 import { KeptMessages } from './kept.ts';
 import { type Preview, previewChange } from './preview.ts';
 import { Receiver } from './receiver.ts';
-import type { ChangeOptions, DeleteOptions, Resource } from './resource.ts';
+import type { ChangeOptions, DeleteOptions, ListOptions, Resource } from './resource.ts';
 import { type Retried, type RetryNowOptions, retryWaiting } from './retry-waiting.ts';
 import { type Schedule, scheduleOf } from './schedule.ts';
 import { type Bounded, purgeQuery } from './selection.ts';
@@ -105,7 +105,7 @@ export interface QueueInfo extends QueueEntry {
   readonly unacknowledged: number;
   readonly dead_lettering: number;
   readonly dropped: number;
-  /** Set if the queue has kept messages. Only `describe` returns it. */
+  /** Set if the queue has kept messages. Only `describe` and a list with `counts` return it. */
   readonly kept?: readonly KeptCount[];
   /** The failed message behind which others wait, in a single-active queue without a backoff. Only `describe` returns it. */
   readonly failing_head?: {
@@ -130,6 +130,14 @@ export interface QueueInfo extends QueueEntry {
   /** Set if the queue has a push target. */
   readonly push?: PushStatus;
 }
+
+export interface QueueListOptions extends ListOptions {
+  /** Adds the fields of `describe` to each queue. A service before 0.13.0 refuses it. */
+  readonly counts?: boolean;
+}
+
+/** Has counts only if they were requested, and the queue is neither damaged nor being deleted. */
+export type ListedQueue = QueueEntry & Partial<QueueInfo>;
 
 /** A failed message is requeued after the queue's `backoff`, if it has one. A terminal nack dead-letters it. */
 export class Queue<Payload = unknown, Input = Payload> extends Receiver<Payload> {

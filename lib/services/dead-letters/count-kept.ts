@@ -9,7 +9,7 @@ import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { ignoreGone } from '../groups/load-group.ts';
 import type { QueueSnapshot } from '../queues/queued-messages.ts';
-import { readQueue } from '../queues/sweep-queue.ts';
+import { peekQueue } from '../queues/sweep-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { findKeepingQueue } from './keeping-queues.ts';
 
@@ -36,7 +36,7 @@ async function readKeepingQueue(
   source: IdentifiedSource,
 ): Promise<QueueSnapshot | undefined> {
   const keeping = await findKeepingQueue(components, source);
-  return keeping && (await readQueue(components, keeping.name).catch(ignoreGone));
+  return keeping && (await peekQueue(components, keeping.name).catch(ignoreGone));
 }
 
 /** The kept messages that deleting this stream or queue would erase, including those that have died again. */

@@ -11,6 +11,7 @@ import {
 import type { ExchangeName } from '../../core/exchanges/exchange.ts';
 import type { StreamDestination } from '../../core/exchanges/route.ts';
 import { isKeepingName, type StreamName } from '../../core/log/ids.ts';
+import type { StreamState } from '../../core/log/stream-state.ts';
 import { queueId } from '../../core/queues/queue.ts';
 import { streamSettingsOf } from '../../core/queues/queue-settings.ts';
 import { ignoreCorrupt } from '../../ports/store-error.ts';
@@ -81,17 +82,23 @@ export function removeKeepingQueue(components: Components, source: KeepingSource
   return removeIfOrphaned(components, keepingName(source)).catch(afterWrite);
 }
 
+/** Whether a keeping queue's source is gone. Read the queue first: its source existed before it did, so a different id proves a deletion. */
+export function isOrphaned(
+  components: Components,
+  name: StreamName,
+  state: StreamState,
+): Promise<boolean> {
+  return currentIdOf(components, keepingSourceOf(name)).then(
+    (id) => !belongsTo(state, id),
+    // A damaged source still exists.
+    (error: unknown) => ignoreCorrupt(error) ?? false,
+  );
+}
+
 /** Deletes a keeping queue whose source is gone. Makes no call for any other name. */
 export async function removeIfOrphaned(components: Components, name: StreamName): Promise<void> {
-  // The queue is read first: its source existed before it did, so a different id proves a deletion.
   const state = isKeepingName(name) ? await components.log.tail(name) : undefined;
-  if (state === undefined) return;
-  const hasSource = await currentIdOf(components, keepingSourceOf(name)).then(
-    (id) => belongsTo(state, id),
-    // A damaged source still exists.
-    (error: unknown) => ignoreCorrupt(error) ?? true,
-  );
-  if (hasSource) return;
+  if (state === undefined || !(await isOrphaned(components, name, state))) return;
   const { streamId, first, next } = state;
   await recordedIfDone(
     components,

@@ -7,7 +7,7 @@ import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
 import { countQueue, type QueueCounts } from '../queues/manage-queue.ts';
 import { queueExcessOf } from '../queues/queue-retention.ts';
-import { readQueue } from '../queues/sweep-queue.ts';
+import { peekQueue } from '../queues/sweep-queue.ts';
 import { assessRetention } from '../segments/assess-retention.ts';
 import { isLimited } from '../segments/explain-retention.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -132,7 +132,7 @@ async function surveyQueues(
   const capacity = GROUPS_MAX - queues.length;
   await inWaves(entries.slice(0, capacity), async ({ name }) => {
     await takeTurn();
-    const snapshot = await readQueue(components, name).catch(ignoreGone);
+    const snapshot = await peekQueue(components, name).catch(ignoreGone);
     if (snapshot === undefined) return;
     queues.push({ ...(await countQueue(components, snapshot)), name });
     const found = excesses && (await queueExcessOf(components, snapshot));

@@ -467,6 +467,12 @@ export const errorCounts = lazy(() =>
         .describe(
           'In a queue, the dead letters of up to 1,000 groups, by the group that they died in.',
         ),
+      queues: z
+        .array(z.object({ queue: z.string(), count: z.int().min(1) }))
+        .optional()
+        .describe(
+          'In a queue, the dead letters of up to 1,000 queues, by the queue that they died in.',
+        ),
       keys: keyCounts().optional(),
       has_more: z.boolean().describe('If true, further messages are not in these counts.'),
       cursor: nextCursorField(),

@@ -31,6 +31,11 @@ const GAUGES: readonly {
   value(group: SurveyedGroup): number;
 }[] = [
   {
+    name: 'varve_group_depth',
+    help: 'The backlog: messages that are neither finished nor dead.',
+    value: ({ depth }) => depth,
+  },
+  {
     name: 'varve_group_lag_messages',
     help: 'Retained messages from the committed offset on.',
     value: ({ lag }) => lag,
@@ -97,6 +102,7 @@ const QUEUE_GAUGES: readonly (readonly [
   help: string,
   value: (queue: SurveyedQueue) => number,
 ])[] = [
+  ['varve_queue_depth', 'The backlog: ready and leased messages.', (queue) => queue.depth],
   ['varve_queue_ready', 'Messages waiting for delivery.', (queue) => queue.ready],
   [
     'varve_queue_retrying',

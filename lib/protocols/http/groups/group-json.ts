@@ -26,11 +26,12 @@ export function serializeProgress(description: Omit<GroupDescription, 'entry' | 
 
 type Counts = Pick<
   GroupDescription,
-  'lag' | 'lagMs' | 'ready' | 'inflight' | 'deferred' | 'dead' | 'dropped'
+  'depth' | 'lag' | 'lagMs' | 'ready' | 'inflight' | 'deferred' | 'dead' | 'dropped'
 >;
 
-export function serializeCounts({ lag, lagMs, ready, inflight, deferred, dead, dropped }: Counts) {
-  return { lag: { messages: lag, ms: lagMs }, ready, inflight, deferred, dead, dropped };
+export function serializeCounts(counts: Counts) {
+  const { depth, lag, lagMs, ready, inflight, deferred, dead, dropped } = counts;
+  return { depth, lag: { messages: lag, ms: lagMs }, ready, inflight, deferred, dead, dropped };
 }
 
 export function serializeSeek({ offset: next, gap, clamped }: Start) {
@@ -68,6 +69,7 @@ export function serializeErrorCounts(
     hasMore,
     keys,
     groups = [],
+    queues = [],
     cursor,
   }: ErrorCounts & Partial<LetterCounts> & { readonly cursor?: string | undefined },
   reader: Principal,
@@ -80,6 +82,7 @@ export function serializeErrorCounts(
       ...serializeReason(reason, reader),
     })),
     ...(groups.length > 0 && { groups: [...groups] }),
+    ...(queues.length > 0 && { queues: [...queues] }),
     ...(keys && {
       keys: { items: [...keys.items], total: keys.total, incomplete: keys.isIncomplete },
     }),

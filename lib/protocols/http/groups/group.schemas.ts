@@ -152,6 +152,9 @@ export const memberList = lazy(() =>
 
 export function countFields() {
   return {
+    depth: count(
+      'The backlog: messages that are neither finished nor dead, including those that the filter has yet to pass over.',
+    ),
     lag: z.object({
       messages: lagMessages(),
       ms: count('Age of the first of those messages in ms, or 0.'),

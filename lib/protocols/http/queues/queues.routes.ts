@@ -41,7 +41,6 @@ import { errorCounts, receiveQuerySchema } from '../groups/claim.schemas.ts';
 import { batchBytesMax, claimRoutes } from '../groups/claims.routes.ts';
 import { writeBatch } from '../groups/received-json.ts';
 import { KEYED_RUN } from '../groups/selection.schemas.ts';
-import { serializeTopKeys } from '../groups/top-keys.ts';
 import { SETTING_ERRORS, STORE_ERRORS } from '../openapi/operation.ts';
 import {
   PUBLISH_BODY,
@@ -52,7 +51,6 @@ import {
   warnOfQueueExpiry,
   warnSkipped,
 } from '../publish/publish.schemas.ts';
-import { serializePushWithKeys } from '../push/push.schemas.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
 import { changeQuery, requireConsent } from '../removals/consent.ts';
 import type { Json } from '../schemas/lazy.ts';
@@ -67,7 +65,7 @@ import {
   requireChanges,
   storedSpelling,
 } from '../shared/control-body.ts';
-import { deleteQuery, listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
+import { deleteQuery, listOf, listOptions, serializePage } from '../shared/lists.ts';
 import { validName } from '../shared/path-parameters.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import { JSON_HEADERS, okResponse, responseHeaders } from '../shared/response.ts';
@@ -81,8 +79,6 @@ import {
   rawResponse,
   upserted,
 } from '../shared/route.ts';
-import { serializeFailingHead } from './failing-head.ts';
-import { serializeKept } from './kept.ts';
 import {
   getRequest,
   getResult,
@@ -94,6 +90,7 @@ import {
   serializeQueue,
   serializeQueueEntry,
 } from './queue.schemas.ts';
+import { listCountedQueues, queueListQuery, serializeDescribed } from './queue-counts.ts';
 import { queueRepairRoutes } from './queue-repair.routes.ts';
 import { countQueueErrors, getMessages, queueErrorsQuery } from './queue-selection.ts';
 
@@ -120,11 +117,15 @@ export const queueRoutes: readonly Route[] = [
     permission: 'authenticated',
     tag,
     summary: 'List queues',
-    description: 'Returns names and settings. Get a queue for its message counts.',
-    query: listQuery,
-    response: cacheableJson('A page of queues.', () => listOf(queueEntry())),
+    description:
+      'Returns the names and settings of the queues that the caller may read or inspect. With `counts`, each item is the queue’s description, unless the queue is damaged or being deleted. Listing changes nothing, so it counts messages that have expired and are not removed yet.',
+    query: queueListQuery,
+    response: cacheableJson('A page of queues.', () =>
+      listOf(z.union([queueDescription(), queueEntry()])),
+    ),
     errors: STORE_ERRORS,
     async handle({ principal, components, query }) {
+      if (query.counts) return await listCountedQueues(components, principal, listOptions(query));
       const page = await listReadableQueues(components, principal, listOptions(query));
       return hideSettings(principal, serializePage(page, serializeQueueEntry));
     },
@@ -171,13 +172,7 @@ export const queueRoutes: readonly Route[] = [
     errors,
     async handle({ principal, components, params }) {
       const queue = await describeQueue(components, params.queue);
-      return {
-        ...hideSettings(principal, serializeQueue(queue)),
-        ...(await serializeKept(components, [queue.letterSource])),
-        ...(await serializeTopKeys(components, [queue])),
-        ...(await serializePushWithKeys(components, queue)),
-        ...serializeFailingHead(queue.failingHead, principal),
-      };
+      return await serializeDescribed(components, principal, queue);
     },
   }),
   defineRoute({

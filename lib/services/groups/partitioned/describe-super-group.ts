@@ -1,5 +1,4 @@
 /** Describes a super stream's group, per partition and in total (SPEC S10, S16). */
-import type { GroupCounts } from '../../../core/groups/group-counts.ts';
 import { partitionName, type SuperStreamName } from '../../../core/super-streams/super-stream.ts';
 import type { GroupEntry } from '../../../ports/groups.ts';
 import type { ListQuery } from '../../../ports/log-store.ts';
@@ -18,7 +17,10 @@ import {
 } from './partition-groups.ts';
 import { joinMembers, type SuperGroupMember } from './partition-members.ts';
 
-type Totals = Pick<GroupCounts, 'lag' | 'ready' | 'inflight' | 'deferred' | 'dead' | 'dropped'>;
+type Totals = Pick<
+  GroupDescription,
+  'depth' | 'lag' | 'ready' | 'inflight' | 'deferred' | 'dead' | 'dropped'
+>;
 
 export interface SuperGroupDescription extends Totals {
   readonly entry: GroupEntry;
@@ -54,8 +56,9 @@ export async function describeSuperGroup(
 }
 
 function totals(all: readonly GroupDescription[]): Totals {
-  const sum = { lag: 0, ready: 0, inflight: 0, deferred: 0, dead: 0, dropped: 0 };
-  for (const { lag, ready, inflight, deferred, dead, dropped } of all) {
+  const sum = { depth: 0, lag: 0, ready: 0, inflight: 0, deferred: 0, dead: 0, dropped: 0 };
+  for (const { depth, lag, ready, inflight, deferred, dead, dropped } of all) {
+    sum.depth += depth;
     sum.lag += lag;
     sum.ready += ready;
     sum.inflight += inflight;

@@ -1,0 +1,177 @@
+/** The state and backlog of a source, and the list of queues that `varve status` takes them from. */
+import { expect, test } from 'vitest';
+import type { Client, Group, Queue } from '../../lib/client/connect.ts';
+import { withKeptJobs, withKeptLetters } from '../support/queues/kept-steps.ts';
+import { scopedCli } from '../support/scoped-cli.ts';
+import { asLastRelease, type Relay, watchedCli } from '../support/watched-cli.ts';
+
+async function reject(source: Queue | Group, max: number): Promise<void> {
+  const claim = await source.receive({ max, waitSeconds: 0 });
+  await claim.nack(claim.messages, { terminal: true, reason: 'broken' });
+}
+
+/** Three queues and a group share the dead-letter queue `failed`. Only `spared` has no letter in it. */
+async function withSharedLetters(client: Client): Promise<void> {
+  await client.queue('failed').declare();
+  await client.exchange('dlx').declare({ type: 'fanout' });
+  await client.exchange('dlx').bind({ destination: 'failed', destinationType: 'queue' });
+  await client.queue('direct').declare({ deadLetterQueue: 'failed' });
+  await client.queue('routed').declare({ deadLetterExchange: 'dlx' });
+  await client.queue('spared').declare({ deadLetterQueue: 'failed' });
+  await client.stream('orders').declare();
+  const billing = client.stream('orders').group('billing');
+  await billing.declare({ start: 'first', deadLetterQueue: 'failed' });
+  for (const [target, source, length] of [
+    [client.queue('direct'), client.queue('direct'), 1],
+    [client.queue('routed'), client.queue('routed'), 2],
+    [client.stream('orders'), billing, 3],
+  ] as const) {
+    await target.publish(Array.from({ length }, () => ({ text: 'a' })));
+    await reject(source, length);
+  }
+}
+
+function setUp() {
+  const cli = watchedCli();
+  async function rows(relay?: Relay, flags = '') {
+    const { out, err } = await cli.varve(`status --json${flags}`, relay);
+    expect(err).toBe('');
+    const { work } = JSON.parse(out);
+    return Object.fromEntries(work.map((row) => [row.name, row]));
+  }
+  return { ...cli, rows };
+}
+
+test('MO20: a source is failing while its own letters wait in a shared dead-letter queue', async () => {
+  const { client, rows } = setUp();
+  await withSharedLetters(client);
+
+  expect(await rows()).toMatchObject({
+    direct: { failing: true, dead: 1, dead_lettered: 1, problems: ['1 dead letter in failed'] },
+    routed: { failing: true, dead: 2 },
+    'orders/billing': { failing: true, dead: 3, backlog: 0 },
+    spared: { state: 'healthy', dead: 0 },
+  });
+  expect(await rows(undefined, ' --prefix rou')).toMatchObject({ routed: { dead: 2 } });
+  await client.queue('failed').purge();
+  expect(await rows()).toMatchObject({ direct: { state: 'healthy' } });
+});
+
+test('MO20: letters that workers take are a further step, and no failure', async () => {
+  const { client, rows } = setUp();
+  await withSharedLetters(client);
+  await client.queue('failed').receive({ max: 1 });
+
+  expect(await rows()).toMatchObject({ direct: { state: 'healthy', dead: 0 } });
+});
+
+test('MO20: a queue whose letters cannot be told from others is not called healthy', async () => {
+  const { client, rows } = setUp();
+  await withSharedLetters(client);
+
+  expect(await rows(asLastRelease)).toMatchObject({
+    direct: { state: 'waiting', problems: ['may have dead letters in failed'] },
+    'orders/billing': { failing: true, dead: 3 },
+  });
+});
+
+test.for(['stream', 'superStream'] as const)(
+  'MO20: a group of a %s counts only its own kept messages',
+  async (kind) => {
+    const { client, rows } = setUp();
+    const [billing] = await withKeptLetters(client, kind);
+    await billing.kept.discard({ key: 'ada' });
+
+    expect(await rows()).toMatchObject({
+      'orders/billing': { failing: true, kept: 2, dead: 2 },
+      'orders/shipping': { failing: true, kept: 3, dead: 3 },
+    });
+  },
+);
+
+test('S10: the backlog omits the messages that were finished behind one in flight', async () => {
+  const { api, client, rows, varve } = setUp();
+  const orders = client.stream('orders');
+  await orders.declare();
+  const billing = orders.group('billing');
+  await billing.declare({ start: 'first' });
+  await orders.publish(Array.from({ length: 50 }, () => ({ text: 'a' })));
+  await billing.receive({ member: 'slow', max: 1 });
+  const claim = await billing.receive({ member: 'quick', max: 39 });
+  await claim.ack(claim.messages);
+
+  expect(await billing.describe()).toMatchObject({ depth: 11, lag: { messages: 50 } });
+  for (const relay of [undefined, asLastRelease]) {
+    expect(await rows(relay)).toMatchObject({ 'orders/billing': { backlog: 11 } });
+    expect((await varve('groups lag orders', relay)).out).toMatch(/BACKLOG.*\nbilling +11 +50 /);
+  }
+  expect(api.errors).toEqual([]);
+});
+
+test('Q41: a list has counts only on request, and they are those of the descriptions', async () => {
+  const { client } = setUp();
+  const jobs = await withKeptJobs(client);
+
+  expect((await Array.fromAsync(client.queues()))[0]).not.toHaveProperty('depth');
+  expect(await Array.fromAsync(client.queues({ counts: true }))).toEqual([
+    await jobs.describe(),
+    await client.queue('varve.dead.jobs').describe(),
+  ]);
+});
+
+test('Q41: a list with counts writes nothing, also to an unused or overdue queue', async () => {
+  const { api, client, varve } = setUp();
+  await withKeptJobs(client);
+  await client.definitions.apply({ queues: [{ name: 'unused' }] });
+  await client.queue('overdue').declare({ messageTtl: '1s', expires: '2s' });
+  await client.queue('overdue').publish({ text: 'a' });
+  await api.clock.advance(60_000);
+
+  for (const command of ['status', 'queues list']) {
+    const { out, writes } = await varve(command);
+    expect(out).toMatch(/overdue.*unused/s);
+    expect(writes, command).toBe(0);
+  }
+});
+
+test('Q41 A5: a list counts only the queues that the caller may read', async () => {
+  const { owner, run } = await scopedCli();
+  await withKeptJobs(owner);
+  await owner.queue('other').declare();
+  const listed = async (scope: string) =>
+    JSON.parse((await run(scope, 'queues list --json')).out).map(({ name, depth }) => [
+      name,
+      depth,
+    ]);
+
+  expect(await listed('inspect:*/jobs')).toEqual([
+    ['jobs', 1],
+    ['varve.dead.jobs', 3],
+  ]);
+  expect(await listed('write:*/* configure:*/* read:*/other')).toEqual([['other', 0]]);
+});
+
+test('Q41: status gives the same rows if the service refuses or ignores the request for counts', async () => {
+  const { client, rows } = setUp();
+  await withKeptJobs(client);
+  const ignoring: Relay = (request, send) =>
+    send(new Request(request.url.replace('counts=true', 'counts=false'), request));
+
+  const expected = await rows();
+  expect(expected).toMatchObject({ jobs: { failing: true, kept: 3 } });
+  expect(await rows(asLastRelease)).toEqual(expected);
+  expect(await rows(ignoring)).toEqual(expected);
+});
+
+test.for([400, 403, 404])('Q41: status fails if the list fails with %i', async (status) => {
+  const { client, varve } = setUp();
+  await client.queue('jobs').declare();
+
+  const { code, out } = await varve('status', async (request, send) => {
+    if (!request.url.includes('/v1/queues?')) return await send(request);
+    const { body, headers } = await send(new Request(`${request.url}&unknown=1`));
+    return new Response(body, { status, headers });
+  });
+  expect(code).not.toBe(0);
+  expect(out).toBe('');
+});
