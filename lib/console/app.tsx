@@ -14,6 +14,7 @@ import { Exchanges, ExchangeView } from './routing/exchanges.tsx';
 import { Policies } from './routing/policies.tsx';
 import { Schedules } from './routing/schedules.tsx';
 import { OpenDialog, Toast } from './shared/action.tsx';
+import { keepFocus } from './shared/focus.ts';
 import { time } from './shared/format.ts';
 import { Form } from './shared/forms.tsx';
 import { Await, Heading, Problem, Tabs } from './shared/layout.tsx';
@@ -138,6 +139,7 @@ function App(): VNode {
   const path = currentPath();
   const resource = href(path.slice(0, 2));
   const main = useRef<HTMLElement>(null);
+  useLayoutEffect(keepFocus, []);
   useLayoutEffect(() => {
     main.current?.focus();
     scrollTo(0, 0);

@@ -1,6 +1,7 @@
 /** Stores all policies as one document, with optimistic locking. Failures are StoreErrors. */
 
 import type { Policy } from '../core/policies/policy.ts';
+import { withPolicyKeys } from '../core/policies/policy-keys.ts';
 import {
   arrayOf,
   decodeJson,
@@ -60,8 +61,14 @@ const isPolicyDocument = shape<PolicyDocument>({
   ),
 });
 
+/** Releases up to 0.12.0 stored a policy's keys as they were written. */
 export function decodePolicies(stored: unknown): PolicyDocument {
-  return decoded('the document of policies', () => decodeJson(stored, isPolicyDocument));
+  const document = decoded('the document of policies', () => decodeJson(stored, isPolicyDocument));
+  const policies = document.policies.map((one) => ({
+    ...one,
+    definition: withPolicyKeys(one.definition),
+  }));
+  return { ...document, policies };
 }
 
 export interface Policies {

@@ -2,38 +2,65 @@
 import type { Client, DelayedSelection } from '../client/connect.ts';
 import { asFields } from '../wire/fields.ts';
 import { delayedNote, FATES, lookAtDelayed } from './delayed.ts';
-import { keptNote } from './kept.ts';
-import { loadEach, optional } from './loading.ts';
-import { LISTED_MAX } from './topology.ts';
+import {
+  addressesOf,
+  alternateUsers,
+  bindingSources,
+  boundDestinations,
+  deadLetterSources,
+  type Found,
+  groupNames,
+  loadRoutes,
+  scheduleNames,
+} from './dependents.ts';
+import type { Extent } from './extent.ts';
+import { countKept, keptNote } from './kept.ts';
 import { plural } from './units.ts';
 
-/** Each takes one request. */
-const EXCHANGES_MAX = 100;
 const NAMES_MAX = 10;
 /** A sample of the queue names the sources. */
 const LETTERS_MAX = 100;
 
-/** Sentences, which say what could not be checked. It fails only if a deletion's count gets no response. */
+export interface Effects {
+  /** Sentences, which also say what could not be checked. */
+  readonly notes: readonly string[];
+  readonly extent: Extent;
+}
+
+const NO_EFFECTS: Effects = { notes: [], extent: {} };
+
+/** It fails only if a deletion's count gets no response. */
 export async function removalEffects(
   client: Client,
   of: DelayedSelection,
   action: keyof typeof FATES,
-): Promise<string[]> {
-  const { queue, stream = queue } = of;
-  const isDeleted = action === 'deletion' && stream !== undefined;
-  const notes = await Promise.all([
-    action === 'deletion' ? messagesNote(client, of) : '',
-    lookAtDelayed(client, of).then((look) => delayedNote(look, FATES[action])),
-    keptNote(client, of, action),
-    queue === undefined ? '' : lettersNote(client, queue).catch(unchecked('Dead letters')),
-    isDeleted ? bindingsNote(client, stream).catch(unchecked('Bindings')) : '',
-    isDeleted ? schedulesNote(client, stream).catch(unchecked('Schedules')) : '',
+): Promise<Effects> {
+  const isDeletion = action === 'deletion';
+  return await joined([
+    isDeletion && ownMessages(client, of),
+    lookAtDelayed(client, of).then((look) => ({
+      notes: [delayedNote(look, FATES[action])],
+      extent: { delayed: look.count ?? 0 },
+    })),
+    countKept(client, of).then((kept) => ({
+      notes: [keptNote(kept, action)],
+      extent: { kept: kept ?? 0 },
+    })),
+    of.queue !== undefined && letters(client, of.queue).catch(unchecked('Dead letters')),
+    isDeletion && dependents(client, of),
   ]);
-  return notes.filter(Boolean);
 }
 
-function unchecked(subject: string): () => string {
-  return () => `${subject} were not checked.`;
+async function joined(pending: readonly (Promise<Effects> | false)[]): Promise<Effects> {
+  const all = await Promise.all(pending.filter((one) => one !== false));
+  return {
+    notes: all.flatMap(({ notes }) => notes).filter(Boolean),
+    extent: Object.assign({}, ...all.map(({ extent }) => extent)),
+  };
+}
+
+function unchecked(subject: string): () => Effects {
+  return () => ({ notes: [`${subject} were not checked.`], extent: {} });
 }
 
 function namesText(names: readonly string[]): string {
@@ -42,71 +69,106 @@ function namesText(names: readonly string[]): string {
   return `${distinct.slice(0, NAMES_MAX).join(', ')}${others > 0 ? ` and ${others} more` : ''}`;
 }
 
-async function messagesNote(client: Client, of: DelayedSelection): Promise<string> {
+async function ownMessages(client: Client, of: DelayedSelection): Promise<Effects> {
   try {
-    const messages = await countMessages(client, of);
-    return messages > 0 ? `It has ${plural(messages, 'message')}.` : '';
+    const { id, messages } = await countMessages(client, of);
+    const notes = messages > 0 ? [`It has ${plural(messages, 'message')}.`] : [];
+    return { notes, extent: { [`id ${id}`]: 1, messages } };
   } catch (error) {
     if (asFields(error)['code'] === 'connection_failed') throw error;
     // A deletion needs no permission to read, and must work on a damaged resource.
-    return 'Its messages were not counted.';
+    const notes = of.exchange === undefined ? ['Its messages were not counted.'] : [];
+    return { notes, extent: { uncounted: 1 } };
   }
 }
 
+/** `id` tells the resource from a later one with its name. */
 async function countMessages(
   client: Client,
-  { queue, stream, superStream }: DelayedSelection,
-): Promise<number> {
-  if (queue !== undefined) return (await client.queue(queue).describe()).depth;
-  if (stream !== undefined) return (await client.stream(stream).describe()).messages;
-  if (superStream === undefined) return 0;
-  const { partitions } = await client.superStream(superStream).describe();
-  return partitions.reduce((sum, { first, next }) => sum + next - first, 0);
+  { queue, stream, superStream, exchange = '' }: DelayedSelection,
+): Promise<{ readonly id: string | null; readonly messages: number }> {
+  if (queue !== undefined) {
+    const { queue_id: id, depth } = await client.queue(queue).describe();
+    return { id, messages: depth };
+  }
+  if (stream !== undefined) {
+    const { stream_id: id, messages } = await client.stream(stream).describe();
+    return { id, messages };
+  }
+  if (superStream === undefined)
+    return { id: (await client.exchange(exchange).describe()).exchange_id, messages: 0 };
+  const { super_stream_id: id, partitions } = await client.superStream(superStream).describe();
+  return { id, messages: partitions.reduce((sum, { first, next }) => sum + next - first, 0) };
 }
 
-async function lettersNote(client: Client, name: string): Promise<string> {
+async function letters(client: Client, name: string): Promise<Effects> {
   const queue = client.queue(name);
   const sample = await queue.get({ max: LETTERS_MAX, fromOffset: 0 });
   const sources = sample.flatMap(({ headers }) => {
     const { queue: source, group } = asFields(asFields(headers['x-death'])[0]);
     return source === undefined ? [] : [group ? `${source} / ${group}` : `${source}`];
   });
-  if (sources.length === 0) return '';
+  if (sources.length === 0) return NO_EFFECTS;
   const isAll = sample.length >= (await queue.describe()).ready;
-  return `It holds ${isAll ? '' : 'at least '}${plural(sources.length, 'dead letter')}, of ${namesText(sources)}.`;
+  const note = `It holds ${isAll ? '' : 'at least '}${plural(sources.length, 'dead letter')}, of ${namesText(sources)}.`;
+  return { notes: [note], extent: { letters: sources.length } };
 }
 
-async function bindingsNote(client: Client, destination: string): Promise<string> {
-  const exchanges = await Array.fromAsync(client.exchanges({ limit: EXCHANGES_MAX + 1 }));
-  const named = exchanges.slice(0, EXCHANGES_MAX).filter(({ name }) => name !== 'amq.default');
-  const lists = await loadEach(named, undefined, ({ name }) =>
-    optional(Array.fromAsync(client.exchange(name).bindings({ limit: LISTED_MAX }))),
+function dependents(client: Client, of: DelayedSelection): Promise<Effects> {
+  const addresses = addressesOf(client, of);
+  const routing = Promise.all([addresses, loadRoutes(client)]);
+  const { stream, superStream, exchange = superStream } = of;
+  const parent = stream ?? superStream;
+  return joined([
+    parent !== undefined &&
+      naming(
+        'Groups',
+        groupNames(client, stream === undefined ? 'superStream' : 'stream', parent),
+        (count, names) => `It loses ${plural(count, 'group')}: ${names}.`,
+      ),
+    naming(
+      'Bindings',
+      routing.then((loaded) => bindingSources(...loaded)),
+      (count, names) => `It loses ${plural(count, 'binding')}, from ${names}.`,
+    ),
+    exchange !== undefined &&
+      naming(
+        'Destinations',
+        routing.then((loaded) => boundDestinations(...loaded)),
+        (_, names) => `It no longer routes to ${names}.`,
+      ),
+    exchange !== undefined &&
+      naming(
+        'Alternate exchanges',
+        routing.then((loaded) => alternateUsers(...loaded)),
+        (_, names) => `It is the alternate exchange of ${names}.`,
+      ),
+    naming(
+      'Dead-letter routes',
+      routing.then((loaded) => deadLetterSources(client, ...loaded)),
+      (_, names) => `It receives the dead letters of ${names}.`,
+    ),
+    naming(
+      'Schedules',
+      addresses.then((to) => scheduleNames(client, to)),
+      (count, names) => `${plural(count, 'schedule')} will have no destination: ${names}.`,
+    ),
+  ]);
+}
+
+function naming(
+  subject: string,
+  found: Promise<Found<string>>,
+  sentence: (count: number, names: string) => string,
+): Promise<Effects> {
+  return found.then(
+    ({ items, isCut }) => ({
+      notes: [
+        items.length > 0 ? sentence(items.length, namesText(items)) : '',
+        isCut ? `Not all ${subject.toLowerCase()} were checked.` : '',
+      ],
+      extent: Object.fromEntries(items.map((name) => [`${subject} ${name}`, 1])),
+    }),
+    unchecked(subject),
   );
-  const sources = lists
-    .flat()
-    .filter((one) => one.destination === destination && one.destination_type !== 'exchange')
-    .map(({ source }) => source);
-  const isCut =
-    exchanges.length > EXCHANGES_MAX || lists.some(({ length }) => length === LISTED_MAX);
-  return [
-    sources.length > 0 &&
-      `It loses ${plural(sources.length, 'binding')}, from ${namesText(sources)}.`,
-    isCut && 'Not all bindings were checked.',
-  ]
-    .filter(Boolean)
-    .join(' ');
-}
-
-async function schedulesNote(client: Client, destination: string): Promise<string> {
-  const all = await Array.fromAsync(client.schedules({ limit: LISTED_MAX }));
-  const names = all
-    .filter(({ queue, stream = queue, state }) => stream === destination && state !== 'finished')
-    .map(({ name }) => name);
-  return [
-    names.length > 0 &&
-      `${plural(names.length, 'schedule')} will have no destination: ${namesText(names)}.`,
-    all.length === LISTED_MAX && 'Not all schedules were checked.',
-  ]
-    .filter(Boolean)
-    .join(' ');
 }

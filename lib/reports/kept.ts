@@ -80,22 +80,23 @@ export function diagnoseKept(keeping: QueueInfo, { commands }: KeptOwner): Findi
   return [{ tone: isGrown ? 'bad' : 'warn', text, advice, remedies, isFailure: true }];
 }
 
-/** The sentence for the question before a purge or a deletion. Empty if there are certainly none. Never fails. */
-export async function keptNote(
-  client: Client,
-  of: DelayedSelection,
-  action: 'purge' | 'deletion',
-): Promise<string> {
-  const fate = action === 'purge' ? 'will stay' : 'will be erased too';
+/** The kept messages that a deletion would erase. Undefined if they could not be counted. */
+export async function countKept(client: Client, of: DelayedSelection): Promise<number | undefined> {
   try {
     const counts = await loadEach(await sourcesOf(client, of), undefined, (source) =>
       countErased(client, keepingName(source)),
     );
-    const total = counts.reduce((sum, count) => sum + count, 0);
-    return total === 0 ? '' : `${plural(total, 'kept message')} ${fate}.`;
+    return counts.reduce((sum, count) => sum + count, 0);
   } catch {
-    return `Kept messages were not counted; any ${fate}.`;
+    return undefined;
   }
+}
+
+/** The sentence for the question before a purge or a deletion. Empty if there are certainly none. */
+export function keptNote(total: number | undefined, action: 'purge' | 'deletion'): string {
+  const fate = action === 'purge' ? 'will stay' : 'will be erased too';
+  if (total === undefined) return `Kept messages were not counted; any ${fate}.`;
+  return total === 0 ? '' : `${plural(total, 'kept message')} ${fate}.`;
 }
 
 async function sourcesOf(

@@ -15,22 +15,22 @@ export interface Plan<Bound> {
   readonly count: number;
   /** The options that limit the action to the counted messages. */
   readonly bound: Bound;
-  /** Call before the action. Throws if more messages are within the bound by now, as when a handler has returned some. */
-  verify(controls?: SearchControls): Promise<void>;
+  /** Call before the action. Says what has changed if it would now take other messages, as when a handler has returned some. */
+  recount(controls?: SearchControls): Promise<string | undefined>;
 }
 
 type Counter = (controls?: SearchControls) => Promise<number>;
 
-function planOf<Bound>(counted: number, bound: Bound, recount: Counter): Plan<Bound> {
+const REPLACED = 'it was deleted and created again';
+
+function planOf<Bound>(counted: number, bound: Bound, counter: Counter): Plan<Bound> {
   return {
     count: counted,
     bound,
-    async verify(controls) {
-      const now = await recount(controls);
-      if (now <= counted) return;
-      throw new Error(
-        `nothing was changed, because the selection has grown from ${count(counted)} to ${plural(now, 'message')}; start again`,
-      );
+    async recount(controls) {
+      const now = await counter(controls);
+      if (now <= counted) return undefined;
+      return `the selection has grown from ${count(counted)} to ${plural(now, 'message')}`;
     },
   };
 }
@@ -41,9 +41,15 @@ export async function planWaiting(
   selection: LetterSelection,
   controls?: SearchControls,
 ): Promise<Plan<{ readonly before: number }>> {
-  const bound = { before: (await queue.describe()).published };
+  const { published, queue_id: id } = await queue.describe();
+  const bound = { before: published };
   const counter: Counter = (own) => queue.discard({ ...selection, ...bound, ...own, dryRun: true });
-  return planOf(await counter(controls), bound, counter);
+  const plan = planOf(await counter(controls), bound, counter);
+  return {
+    ...plan,
+    recount: async (own) =>
+      (await queue.describe()).queue_id === id ? await plan.recount(own) : REPLACED,
+  };
 }
 
 export async function planKept(
@@ -67,10 +73,9 @@ export async function planDead(
   return planOf(counted, { bound }, recount);
 }
 
-export interface PurgePlan {
+export interface PurgePlan extends Plan<{ readonly before: number }> {
   /** Such as `12 waiting messages`. */
   readonly text: string;
-  readonly bound: { readonly before: number };
 }
 
 export async function planPurge(
@@ -78,16 +83,31 @@ export async function planPurge(
   kind: 'stream' | 'queue',
   name: string,
 ): Promise<PurgePlan> {
-  if (kind === 'stream') {
-    const { messages, next } = await client.stream(name).describe();
-    return { text: plural(messages, 'message'), bound: { before: next } };
-  }
-  const { ready, unacknowledged, published } = await client.queue(name).describe();
+  const look = () => (kind === 'stream' ? streamPurge(client, name) : queuePurge(client, name));
+  const { id, ...plan } = await look();
+  return { ...plan, recount: async () => ((await look()).id === id ? undefined : REPLACED) };
+}
+
+/** `id` tells the resource from a later one with its name, in which the bound would select other messages. */
+type PurgeLook = Omit<PurgePlan, 'recount'> & { readonly id: string };
+
+async function streamPurge(client: Client, name: string): Promise<PurgeLook> {
+  const { stream_id: id, messages, next } = await client.stream(name).describe();
+  return { id, count: messages, text: plural(messages, 'message'), bound: { before: next } };
+}
+
+async function queuePurge(client: Client, name: string): Promise<PurgeLook> {
+  const { queue_id: id, ready, unacknowledged, published } = await client.queue(name).describe();
   const leased =
     unacknowledged > 0
       ? `, and any of the ${count(unacknowledged)} in flight that return first`
       : '';
-  return { text: `${plural(ready, 'waiting message')}${leased}`, bound: { before: published } };
+  return {
+    id,
+    count: ready + unacknowledged,
+    text: `${plural(ready, 'waiting message')}${leased}`,
+    bound: { before: published },
+  };
 }
 
 /** Why a selection has no messages. Empty if it has no selector that is easy to get wrong. */

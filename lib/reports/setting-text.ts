@@ -1,4 +1,5 @@
 /** The settings of a queue or group as commands and the console show them (SPEC Q18, Q19). */
+import type { PolicyEntry } from '../client/connect.ts';
 import {
   BACK_OFF_DEFAULT,
   type BackOff,
@@ -6,6 +7,7 @@ import {
   MAX_ATTEMPTS_DEFAULT,
   retryWindowMs,
 } from '../core/groups/group.ts';
+import { withPolicyKeys } from '../core/policies/policy-keys.ts';
 import { DEFAULT_WAIT_ATTEMPTS_MAX, defaultBackOff } from '../core/queues/default-wait.ts';
 import { guideSettings, inGuideNames } from '../core/queues/guide-names.ts';
 import { parseDuration } from '../core/values/duration.ts';
@@ -25,6 +27,22 @@ const UNITS = [
 
 export function shownSettings(settings: object): Fields {
   return inGuideNames(asFields(settings));
+}
+
+/**
+ * For a form. A description fills in the default `cap` of a backoff, which depends on its `base`, so sending that cap back
+ * with another base would make it a choice (SPEC GS3).
+ */
+export function editableSettings(settings: object): Fields {
+  const shown = shownSettings(settings);
+  const { cap, ...backoff } = asFields(shown['backoff']);
+  const isDefault = millisecondsOf(cap) === defaultCapMs(backOffOf(backoff).baseMs);
+  return isDefault ? { ...shown, backoff } : shown;
+}
+
+/** For a form, whose fields have hyphens. 0.12.0 lists a policy's keys as they were written. */
+export function editablePolicy({ pattern, apply_to, priority, definition }: PolicyEntry): Fields {
+  return { pattern, apply_to, priority, definition: withPolicyKeys(definition) };
 }
 
 export function effectiveValues(settings: EffectiveSettings): Fields {

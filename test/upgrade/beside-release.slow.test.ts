@@ -257,6 +257,35 @@ describe.skipIf(isUnavailable(LAST_RELEASE))('beside the last release', () => {
     expect(await updated).toMatchObject({ depth: 1 });
   });
 
+  test('U1 POL20: a policy that it stored with underscores is the same policy', async () => {
+    const storage = newStorage();
+    const [older, newer] = [open(createOlderApi, storage), open(createApi, storage)];
+    const policy = { name: 'p', pattern: '^jobs', definition: { max_length: 5 } };
+    await ok(older, 'POST /v1/definitions', { policies: [policy] });
+
+    expect((await ok(newer, 'GET /v1/policies/p')).definition).toEqual({ 'max-length': 5 });
+    expect((await ok(newer, 'POST /v1/definitions', { policies: [policy] })).changes).toEqual([]);
+    await ok(newer, 'PUT /v1/policies/p', { pattern: '^jobs', definition: { max_length: 6 } });
+    expect((await ok(older, 'PUT /v1/queues/jobs')).effective_settings.max_length.value).toBe(6);
+  });
+
+  test('U1 T60: requireRefusal makes no change on its service', async () => {
+    const varve = clientOf(open(createOlderApi, newStorage()));
+    await varve.queue('jobs').declare();
+    await varve.policy('p').set({ pattern: '^none', definition: {} });
+    const options = { requireRefusal: true };
+
+    for (const change of [
+      () => varve.queue('jobs').update({ maxLength: 1 }, options),
+      () => varve.policy('p').set({ pattern: '^other', definition: {} }, options),
+      () => varve.policy('p').delete(options),
+    ])
+      await expect(change()).rejects.toMatchObject({
+        status: 400,
+        message: expect.stringContaining('accept_loss'),
+      });
+  });
+
   test('U1 DL22: a source that it deletes and creates again has no kept messages', async () => {
     const { older, newer } = await withKeptMessages();
 

@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import type { KeptMessages } from '../../client/connect.ts';
 import { ClientError } from '../../client/shared/client-error.ts';
 import { delayedNote, FATES } from '../../reports/delayed.ts';
-import { keptNote } from '../../reports/kept.ts';
+import { countKept, keptNote } from '../../reports/kept.ts';
 import { UNBOUND_EFFECT } from '../../reports/setting-text.ts';
 import { actualKind, kindOf } from '../shared/advice.ts';
 import {
@@ -65,7 +65,8 @@ export function addExchanges(program: Command, context: Context): void {
     .description('delete an exchange with its bindings')
     .action(async (name, { yes, ...options }) => {
       const kept =
-        context.asks(yes) && (await keptNote(context.connect(1), { exchange: name }, 'deletion'));
+        context.asks(yes) &&
+        keptNote(await countKept(context.connect(1), { exchange: name }), 'deletion');
       if (kept) await context.confirm(`Delete ${name}? ${kept}`, yes);
       const delayed = await look(context, { exchange: name });
       await exchange(name).delete(options);

@@ -17,9 +17,9 @@ export async function confirmCount<Bound extends object>(
   { yes, plan, question }: Counted<Bound>,
 ): Promise<Bound | undefined> {
   if (!context.asks(yes)) return undefined;
-  const { count, bound, verify } = await plan({ onProgress: progressLines(context, 'counted') });
+  const { count, bound, recount } = await plan({ onProgress: progressLines(context, 'counted') });
   if (count > 0) await context.confirm(question(count), yes);
-  await verify();
+  refuseIfChanged(await recount());
   return bound;
 }
 
@@ -38,5 +38,10 @@ export async function confirmedPurge(
     action: 'purge',
     yes,
   });
+  refuseIfChanged(await plan?.recount());
   return await destination.purge(plan?.bound ?? {});
+}
+
+function refuseIfChanged(change: string | undefined): void {
+  if (change !== undefined) throw new Error(`nothing was changed, because ${change}; start again`);
 }

@@ -43,6 +43,6 @@ export async function confirmRemoval(
   { of, action, yes }: Removal,
 ): Promise<void> {
   if (!context.asks(yes)) return;
-  const effects = await removalEffects(lookingClient(context), of, action);
-  await context.confirm([question, ...effects].join(' '), yes);
+  const { notes } = await removalEffects(lookingClient(context), of, action);
+  await context.confirm([question, ...notes].join(' '), yes);
 }

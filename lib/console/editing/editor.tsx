@@ -2,92 +2,55 @@
 
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import type { ConsentOptions, DelayedSelection, Preview } from '../../client/connect.ts';
+import type { DelayedSelection, Preview, RefusalOptions } from '../../client/connect.ts';
 import { removalEffects } from '../../reports/deletion.ts';
-import { mayRemove, removalNotes } from '../../reports/removals.ts';
-import { backlogNote, leftBehindNote } from '../../reports/units.ts';
-import { asFields } from '../../wire/fields.ts';
-import { Action, type Checked, type Controls } from '../shared/action.tsx';
+import { Action, type Previewed, type Run } from '../shared/action.tsx';
 import { Input, type Values } from '../shared/forms.tsx';
 import { Await } from '../shared/layout.tsx';
 import { navigate } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
-import { bodyOf, type Field, fieldsOf, type Schema, textsOf } from './schema-fields.ts';
-
-/** The part of the OpenAPI document that describes request bodies. */
-interface ApiDocument {
-  readonly paths: Record<
-    string,
-    Record<string, { requestBody: { content: Record<string, { schema: Schema }> } }>
-  >;
-  readonly components: { readonly schemas: Record<string, Schema> };
-}
+import { type Change, saveAsking } from './consent.ts';
+import { changeOf, confirmation, type Editable } from './edits.ts';
+import { type Field, operationFields, textsOf } from './schema-fields.ts';
 
 let document: object | undefined;
 
-async function loadFields(operation: string): Promise<Field[]> {
-  document ??= await client.service.openApi();
-  const { paths, components } = document as ApiDocument;
-  const [method = '', path] = operation.split(' ');
-  const body = paths[`/v1/${path}`]?.[method]?.requestBody.content['application/json']?.schema;
-  const schema = body?.$ref ? components.schemas[body.$ref.replace(/.*\//, '')] : body;
-  if (schema === undefined) throw new Error(`the service does not describe ${operation}`);
-  return fieldsOf(schema);
-}
-
 interface EditorProps {
   label: string;
+  /** The label of the button that saves, if it is not `label`. */
+  confirm?: string;
   title: string;
   isAllowed: boolean;
   /** Shown above the fields. */
   note?: string | false;
-  /** A method and a path of the API, such as `put streams/{stream}`. With `patch`, only changes are sent. */
+  /** The operation whose body has the fields, such as `put streams/{stream}`. */
   operation: string;
   /** These are shown first. The others are folded away unless they are set. */
   main: readonly string[];
   omit?: readonly string[];
-  current?: object;
   /** Asks for a name too. */
   isNew?: boolean;
-  /** The body's type is the schema's, which the compiler does not know. Returns the confirmation. */
-  save: (body: never, name: string, consent: ConsentOptions) => Promise<string>;
-  /** Asks what `save` would remove. */
-  preview?: (body: never, name: string) => Promise<Preview>;
+  /** A function is called when the dialog opens. */
+  edit: Editable | (() => Promise<Editable>);
 }
 
-type Read = (values: Values) => object;
-
-/**
- * What the user must accept before a change is saved. If the preview fails, nothing is saved (SPEC T39). It does not wait
- * for a refusal, because 0.12.0 would make the change.
- */
-async function cautionsOf(preview: Promise<Preview> | undefined): Promise<Checked> {
-  if (preview === undefined) return { cautions: [] };
-  const { warnings = [], removals } = await preview;
-  // A warning can start with a field's name, which a notice would capitalize.
-  const warned = warnings.map(({ message }) => `Warning: ${message}`);
-  return { cautions: [...warned, ...removalNotes(removals)], isLoss: mayRemove(removals) };
-}
+type Read = (values: Values) => Change;
 
 export function Editor(props: EditorProps): VNode {
   const read = useRef<Read>(null);
-  const bodyFrom = (values: Values): object => {
+  const run: Run = async (values, { signal }, accepted) => {
     if (!read.current) throw new Error('The form has not loaded yet.');
-    return read.current(values);
+    return await saveAsking(read.current(values), accepted, signal);
   };
-  const run = (values: Values, _: Controls, consent: ConsentOptions) =>
-    props.save(bodyFrom(values) as never, values['name'] ?? '', consent);
-  const check = async (values: Values): Promise<Checked> =>
-    await cautionsOf(props.preview?.(bodyFrom(values) as never, values['name'] ?? ''));
   return (
     <Action
       label={props.label}
+      confirm={props.confirm}
       title={props.title}
       isAllowed={props.isAllowed}
       {...(props.isNew && { tone: 'primary' })}
       run={run}
-      check={check}
     >
       {props.note && <p class="notice warn">{props.note}</p>}
       {props.isNew && <Input label="Name" name="name" required />}
@@ -96,21 +59,26 @@ export function Editor(props: EditorProps): VNode {
   );
 }
 
-function Settings({
+async function loadForm({
   operation,
-  main,
   omit = [],
-  current = {},
-  read,
-}: EditorProps & { read: { current: Read | null } }): VNode {
-  const loaded = usePoll(() => loadFields(operation), [operation], 0);
+  edit,
+}: EditorProps): Promise<{ readonly fields: readonly Field[]; readonly editable: Editable }> {
+  document ??= await client.service.openApi();
+  return {
+    fields: operationFields(document, operation).filter(({ name }) => !omit.includes(name)),
+    editable: typeof edit === 'function' ? await edit() : edit,
+  };
+}
+
+function Settings({ read, ...props }: EditorProps & { read: { current: Read | null } }): VNode {
+  const { operation, main } = props;
+  const loaded = usePoll(() => loadForm(props), [operation], 0);
   return (
     <Await value={loaded}>
-      {(all) => {
-        const fields = all.filter(({ name }) => !omit.includes(name));
-        const texts = textsOf(fields, current);
-        read.current = (values) =>
-          bodyOf(fields, values, operation.startsWith('patch') ? texts : undefined);
+      {({ fields, editable }) => {
+        const texts = textsOf(fields, editable.stored ?? {});
+        read.current = (values) => changeOf(editable, fields, values);
         const isMain = ({ name, fallback }: Field) =>
           main.includes(name) || !['', 'false', fallback].includes(texts[name] ?? '');
         const inputs = (some: readonly Field[]) => (
@@ -162,7 +130,7 @@ export function Delete({
   label?: string;
   name: string;
   resource: {
-    delete(options: ConsentOptions & { readonly ifExists?: boolean }): Promise<void>;
+    delete(options: RefusalOptions & { readonly ifExists?: boolean }): Promise<void>;
     previewDelete?: () => Promise<Preview>;
   };
   /** Set if the resource has messages. */
@@ -172,41 +140,32 @@ export function Delete({
   next?: string;
   children: Children;
 }): VNode {
-  const run = async (_values: Values, _controls: Controls, { acceptLoss }: ConsentOptions) => {
-    await resource.delete(acceptLoss ? { acceptLoss } : {});
-    if (next) navigate(next);
-    return `Deleted ${name}.`;
+  const change: Change = {
+    preview: resource.previewDelete?.bind(resource),
+    async save(consent) {
+      await resource.delete(consent);
+      if (next) navigate(next);
+      return `Deleted ${name}.`;
+    },
   };
-  const check = async (): Promise<Checked> => await cautionsOf(resource.previewDelete?.());
+  const run: Run = (_, { signal }, accepted) => saveAsking(change, accepted, signal);
   const preview =
     of &&
-    (async () => ({
-      content: <b>{(await removalEffects(client, of, 'deletion')).join(' ')}</b>,
-      run,
-    }));
+    (async (): Promise<Previewed> => {
+      const { notes, extent } = await removalEffects(client, of, 'deletion');
+      return { content: <b>{notes.join(' ')}</b>, run, extent };
+    });
   return (
     <Action
       label={label}
       tone="danger"
       title={`Delete ${name}?`}
       isAllowed={isAllowed}
-      check={check}
       {...(preview ? { preview } : { run })}
     >
       <p>{children}</p>
     </Action>
   );
-}
-
-/** Adds the counts of the response. */
-export function confirmation(summary: string, response: unknown): string {
-  const { backlog, dead_left_behind: dead } = asFields(response);
-  const notes = [
-    summary,
-    backlog && backlogNote(Number(backlog)),
-    dead && leftBehindNote(Number(dead)),
-  ];
-  return `${notes.filter(Boolean).join('; ')}.`;
 }
 
 export function creation(

@@ -1,10 +1,11 @@
 /** The editors of streams, queues, super streams, exchanges and groups. */
 import type { VNode } from 'preact';
-import type { Client, Group } from '../../client/connect.ts';
-import { shownSettings } from '../../reports/setting-text.ts';
+import type { Client, Group, GroupInfo } from '../../client/connect.ts';
+import { exactBody } from '../shared/exact.ts';
 import { href, navigate } from '../shared/location.ts';
 import { client, declared, permits } from '../shared/session.ts';
-import { confirmation, creation, Editor } from './editor.tsx';
+import { creation, Editor } from './editor.tsx';
+import { type Editable, settingsEdit } from './edits.ts';
 
 const KINDS = {
   stream: { open: 'stream', main: ['max_age', 'max_length_bytes'] },
@@ -12,6 +13,21 @@ const KINDS = {
   'super stream': { open: 'superStream', main: ['partitions', 'max_age'] },
   exchange: { open: 'exchange', main: ['type', 'alternate_exchange'] },
 } as const;
+
+function creating(
+  declare: (own: Client, name: string, settings: never) => Promise<object>,
+  path: readonly string[],
+): Editable {
+  return {
+    change: (settings, name) => ({
+      async save() {
+        const created = await declared((own) => declare(own, name, settings));
+        navigate(href([...path, name]));
+        return creation(name, created);
+      },
+    }),
+  };
+}
 
 export function Create({ kind }: { kind: keyof typeof KINDS }): VNode {
   const section = `${kind.replace(' ', '-')}s`;
@@ -24,15 +40,14 @@ export function Create({ kind }: { kind: keyof typeof KINDS }): VNode {
       operation={`put ${section}/{${kind.replace(' ', '_')}}`}
       main={KINDS[kind].main}
       omit={['delivery_limit']}
-      save={async (body, name) => {
-        const created = await declared((own) => {
+      edit={creating(
+        (own, name, settings) => {
           const resource: { declare(settings: never): Promise<object> } =
             own[KINDS[kind].open](name);
-          return resource.declare(body);
-        });
-        navigate(href([section, name]));
-        return creation(name, created);
-      }}
+          return resource.declare(settings);
+        },
+        [section],
+      )}
     />
   );
 }
@@ -55,13 +70,7 @@ export function Edit({
       operation={`patch ${kind.replace(' ', '-')}s/{${kind.replace(' ', '_')}}`}
       main={KINDS[kind].main}
       omit={['type', 'max_priority', 'delivery_limit']}
-      current={shownSettings(settings)}
-      preview={(body) => resource.previewUpdate(body)}
-      save={(body, _, consent) =>
-        resource
-          .update(body, { basedOn: settings, ...consent })
-          .then((saved) => confirmation('Saved the settings', saved))
-      }
+      edit={settingsEdit(resource, settings)}
     />
   );
 }
@@ -84,24 +93,28 @@ export function CreateGroup({ parent }: { parent: Parent }): VNode {
       title={`New group of ${parent[1]}`}
       operation={`put ${GROUP_PATH}`}
       main={GROUP_MAIN}
-      save={async (body, name) => {
-        const created = await declared((own) => groupOf(parent, name, own).create(body));
-        navigate(href([...parent, 'groups', name]));
-        return creation(name, created);
-      }}
+      edit={creating(
+        (own, name, settings) => groupOf(parent, name, own).create(settings),
+        [...parent, 'groups'],
+      )}
     />
   );
 }
 
 export function EditGroup({
-  group,
-  settings,
+  parent,
+  name,
   isAllowed,
 }: {
-  group: Group;
-  settings: object;
+  parent: Parent;
+  name: string;
   isAllowed: boolean;
 }): VNode {
+  // An edit of a filter must not round its other numbers.
+  const edit = async (): Promise<Editable> => {
+    const { settings } = await exactBody<GroupInfo>((own) => groupOf(parent, name, own).info());
+    return settingsEdit(groupOf(parent, name), settings);
+  };
   return (
     <Editor
       label="Edit settings"
@@ -109,14 +122,7 @@ export function EditGroup({
       title="Settings of the group"
       operation={`patch ${GROUP_PATH}`}
       main={GROUP_MAIN}
-      current={shownSettings(settings)}
-      preview={(body) => group.previewUpdate(body)}
-      save={async (body, _, consent) =>
-        confirmation(
-          'Saved the settings',
-          await group.update(body, { basedOn: settings, ...consent }),
-        )
-      }
+      edit={edit}
     />
   );
 }

@@ -1,8 +1,8 @@
-/** Converts a JSON Schema of the API to form fields, and their texts back to a request body. The service validates it. */
+/** Converts a JSON Schema of the API to form fields, and their values to texts and back. The service validates them. */
 import { asFields } from '../../wire/fields.ts';
 import { parseJson } from '../shared/format.ts';
 
-export interface Schema {
+interface Schema {
   readonly $ref?: string;
   readonly type?: string | readonly string[];
   readonly anyOf?: readonly Schema[];
@@ -26,7 +26,7 @@ export interface Field {
   readonly isRequired: boolean;
 }
 
-type Texts = Readonly<Record<string, string>>;
+export type Texts = Readonly<Record<string, string>>;
 
 /** An empty input means "not set". */
 const EMPTY_TEXT = '""';
@@ -43,7 +43,26 @@ function choicesOf(forms: readonly Schema[]): string[] | undefined {
   return each.every((one) => one !== undefined) ? each.flat() : undefined;
 }
 
-export function fieldsOf({ properties = {}, required = [] }: Schema, prefix = ''): Field[] {
+/** The part of the OpenAPI document that describes request bodies. */
+interface ApiDocument {
+  readonly paths: Record<
+    string,
+    Record<string, { requestBody: { content: Record<string, { schema: Schema }> } }>
+  >;
+  readonly components: { readonly schemas: Record<string, Schema> };
+}
+
+/** `operation` is a method and a path of the API, such as `put streams/{stream}`. */
+export function operationFields(document: object, operation: string): Field[] {
+  const { paths, components } = document as ApiDocument;
+  const [method = '', path] = operation.split(' ');
+  const body = paths[`/v1/${path}`]?.[method]?.requestBody.content['application/json']?.schema;
+  const schema = body?.$ref ? components.schemas[body.$ref.replace(/.*\//, '')] : body;
+  if (schema === undefined) throw new Error(`the service does not describe ${operation}`);
+  return fieldsOf(schema);
+}
+
+function fieldsOf({ properties = {}, required = [] }: Schema, prefix = ''): Field[] {
   return Object.entries(properties).flatMap(([key, schema]) => {
     const forms = variants(schema);
     const [first = {}] = forms;
@@ -71,7 +90,8 @@ export function fieldsOf({ properties = {}, required = [] }: Schema, prefix = ''
 
 function textOf(value: unknown): string {
   if (value === undefined || value === null) return '';
-  if (typeof value !== 'object') return String(value) || EMPTY_TEXT;
+  // An input drops line breaks, so the field would look edited.
+  if (typeof value !== 'object') return String(value).replace(/[\r\n]/g, '') || EMPTY_TEXT;
   if (Object.keys(value).length === 0) return '';
   const isPlain = (item: unknown) => typeof item === 'string' && /^[^\s,[{][^\s,]*$/.test(item);
   return Array.isArray(value) && value.every(isPlain) ? value.join(', ') : JSON.stringify(value);
@@ -83,8 +103,10 @@ export function textsOf(fields: readonly Field[], settings: object): Texts {
   return Object.fromEntries(fields.map(({ name }) => [name, textOf(at(name))]));
 }
 
-function parsed({ name, types }: Field, input: string): unknown {
+/** Undefined for an empty input. */
+export function parsed({ name, types }: Field, input: string): unknown {
   const text = input.trim();
+  if (text === '') return undefined;
   const allows = (...names: string[]) => names.some((one) => types.includes(one));
   if (allows('boolean')) return text === 'true';
   if (allows('integer', 'number') && /^-?\d{1,15}(?:\.\d+)?$/.test(text)) return Number(text);
@@ -97,29 +119,4 @@ function parsed({ name, types }: Field, input: string): unknown {
   }
   if (types[0] === 'array') return text.split(',').map((item) => item.trim());
   return text === EMPTY_TEXT ? '' : text;
-}
-
-/** With `before`, it has only the settings that changed, and null for those that were cleared. */
-export function bodyOf(
-  fields: readonly Field[],
-  texts: Texts,
-  before?: Texts,
-): Record<string, unknown> {
-  const body: Record<string, unknown> = {};
-  const settingOf = ({ name }: Field) => name.replace(/\..*/, '');
-  const changed = new Set(
-    fields.filter(({ name }) => texts[name] !== before?.[name]).map(settingOf),
-  );
-  if (before) for (const setting of changed) body[setting] = null;
-  for (const field of fields) {
-    const text = texts[field.name] ?? '';
-    if (text.trim() === '' || !changed.has(settingOf(field))) continue;
-    const path = field.name.split('.');
-    const parent = path.slice(0, -1).reduce((object, key) => {
-      object[key] ??= {};
-      return asFields(object[key]);
-    }, body);
-    parent[path.at(-1) ?? ''] = parsed(field, text);
-  }
-  return body;
 }

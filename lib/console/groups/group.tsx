@@ -144,9 +144,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
               </Card>
               <Card
                 title="Settings"
-                tools={
-                  <EditGroup group={group} settings={info.settings} isAllowed={mayConfigure} />
-                }
+                tools={<EditGroup parent={parent} name={name} isAllowed={mayConfigure} />}
               >
                 <Retries text={groupRetriesText(info.settings)} />
                 <GroupSettings settings={info.settings} />

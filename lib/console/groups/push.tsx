@@ -5,7 +5,8 @@ import { useState } from 'preact/hooks';
 import type { Push, PushInfo } from '../../client/connect.ts';
 import { errorText, failingKeysText, refusedMessage } from '../../reports/diagnosis.ts';
 import { count, plural } from '../../reports/units.ts';
-import { confirmation, Delete, Editor } from '../editing/editor.tsx';
+import { Delete, Editor } from '../editing/editor.tsx';
+import { confirmation, newTarget, targetEdit } from '../editing/edits.ts';
 import { Action } from '../shared/action.tsx';
 import { time } from '../shared/format.ts';
 import { NoticeText } from '../shared/key-link.tsx';
@@ -51,8 +52,7 @@ export function PushCard({
         operation={`patch ${PATH}`}
         omit={['paused']}
         isAllowed={isAllowed}
-        current={target}
-        save={(body) => push.update(body, { basedOn: basisOf(target, body) }).then(saved)}
+        edit={targetEdit(push, target, saved)}
       />
       <Delete label="Delete target" name="the target" resource={push} isAllowed={isAllowed}>
         Calls stop. The messages stay, and workers can receive them.
@@ -69,7 +69,7 @@ export function PushCard({
           `This has ${plural(workers, 'connected worker')}. With a target, workers get no more messages.`
         }
         operation={`put ${PATH}`}
-        save={(body, _, consent) => push.set(body, consent).then(saved)}
+        edit={newTarget(push, saved)}
       />
     )
   );
@@ -89,11 +89,6 @@ export function PushCard({
       )}
     </Card>
   );
-}
-
-/** The URL can be a credential, so it is sent back only if it is to be replaced. */
-function basisOf({ status: _, url, ...settings }: PushInfo, changes: object): object {
-  return 'url' in changes || 'function' in changes ? { ...settings, url } : settings;
 }
 
 function fieldsOf({

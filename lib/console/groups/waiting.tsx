@@ -66,7 +66,9 @@ export function RetryNow({ source, errorType, isMain }: RetryProps): VNode {
             />
           </p>
         );
-        return { content, run };
+        const { retried, last_attempt: last, pause_ended: pause, target_wait_ended: wait } = total;
+        if (retried === 0 && !pause && !wait) return { content, run: undefined };
+        return { content, run, extent: { retried, last } };
       }}
     >
       {errorType && (

@@ -75,7 +75,7 @@ export function RedriveLetters({ name, hasDestination, isMain, only, ...action }
       isAllowed={hasDestination && permits.may('read', name)}
       tone={isMain ? 'primary' : undefined}
       verb="moved"
-      check={async (values) => ({ cautions: searchCautions({ ...selectorsOf(values), ...fixed }) })}
+      check={(values) => searchCautions({ ...selectorsOf(values), ...fixed })}
       preview={async (values, signal) => {
         const selection = { ...selectorsOf(values), ...fixed, deadLetters: true } as const;
         const { to, groups } = values;

@@ -4,6 +4,7 @@ import type { DelayedSelection } from '../../client/connect.ts';
 import { delayedFigure } from '../../reports/delayed.ts';
 import { count, plural } from '../../reports/units.ts';
 import { Action, type Previewed } from '../shared/action.tsx';
+import { nothingToDo } from '../shared/counted.tsx';
 import { client, permits } from '../shared/session.ts';
 
 interface Props {
@@ -22,7 +23,9 @@ export function CancelSelection({ selection, times, disabled }: Props): VNode | 
     const dry = await client.delayed.cancelMany({ ...selection, all: isAll, dryRun: true });
     const bounded = { ...selection, acceptedUntil: dry.accepted_until };
     const look = await client.delayed.look(bounded);
+    if (look.complete && look.count === 0) return nothingToDo('No delayed message is selected.');
     return {
+      extent: { delayed: look.count },
       content: (
         <p>
           This permanently deletes the selected messages on every page ({delayedFigure(look)}), and

@@ -8,6 +8,7 @@ import { Delete, Editor } from '../editing/editor.tsx';
 import { Create } from '../editing/resources.tsx';
 import { Kept } from '../queues/kept.tsx';
 import { Action } from '../shared/action.tsx';
+import { exactBindings } from '../shared/exact.ts';
 import { time } from '../shared/format.ts';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
@@ -145,7 +146,7 @@ async function route(exchange: Exchange, message: OutgoingMessage): Promise<stri
 }
 
 function Bindings({ exchange, source }: { exchange: Exchange; source: string }): VNode {
-  const page = usePage((options) => exchange.bindings(options));
+  const page = usePage((options) => exactBindings(source, options));
   return (
     <Card
       title="Bindings"
@@ -156,13 +157,18 @@ function Bindings({ exchange, source }: { exchange: Exchange; source: string }):
           title="New binding"
           operation="post exchanges/{exchange}/bindings"
           main={['destination_type', 'destination', 'routing_key', 'arguments']}
-          save={({
-            destination_type: destinationType,
-            routing_key: routingKey = '',
-            ...rest
-          }: Binding) =>
-            exchange.bind({ ...rest, destinationType, routingKey }).then(() => 'Added the binding.')
-          }
+          edit={{
+            change: ({
+              destination_type: destinationType,
+              routing_key: routingKey = '',
+              ...rest
+            }: Binding) => ({
+              save: () =>
+                exchange
+                  .bind({ ...rest, destinationType, routingKey })
+                  .then(() => 'Added the binding.'),
+            }),
+          }}
         />
       }
     >

@@ -2,6 +2,7 @@
 import type { VNode } from 'preact';
 import type { Binding, ExchangeInfo } from '../../client/connect.ts';
 import { optional } from '../../reports/loading.ts';
+import { exactBindings } from '../shared/exact.ts';
 import { valueText } from '../shared/format.ts';
 import { Await, Card, Scroll } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
@@ -41,7 +42,7 @@ async function expand(name: string, seen: Set<string>, signal: AbortSignal): Pro
   const found = await optional(
     Promise.all([
       exchange.describe(),
-      Array.fromAsync(exchange.bindings({ limit: PAGE_SIZE + 1 })),
+      Array.fromAsync(exactBindings(name, { limit: PAGE_SIZE + 1 })),
     ]),
   );
   if (found === undefined) return { ...node, note: 'missing or not readable' };

@@ -1,9 +1,9 @@
 /** Policies and operator policies. Each resource's own view shows their effect. */
 
 import type { VNode } from 'preact';
-import type { ConsentOptions, PolicyEntry } from '../../client/connect.ts';
-import { optional } from '../../reports/loading.ts';
-import { confirmation, Delete, Editor } from '../editing/editor.tsx';
+import type { PolicyEntry } from '../../client/connect.ts';
+import { Delete, Editor } from '../editing/editor.tsx';
+import { policyEdit } from '../editing/edits.ts';
 import { valueText } from '../shared/format.ts';
 import { Await, Heading, Table, Tabs } from '../shared/layout.tsx';
 import { Pager, Search, usePage } from '../shared/paging.tsx';
@@ -92,33 +92,15 @@ function PolicyEditor({
   isOperator: boolean;
   current?: PolicyEntry;
 }): VNode {
-  const save = async (
-    { definition = {}, ...body }: PolicyEntry,
-    name: string,
-    consent: ConsentOptions,
-  ) => {
-    const policy = policyOf(isOperator, current?.name ?? name);
-    if (!current && (await optional(policy.describe())))
-      throw Object.assign(new Error('This policy exists. Edit it, or choose another name.'), {
-        code: 'name_taken',
-      });
-    return confirmation(
-      'Saved the policy',
-      await policy.set({ ...body, definition }, { basedOn: current ?? {}, ...consent }),
-    );
-  };
-  const preview = async ({ definition = {}, ...body }: PolicyEntry, name: string) =>
-    await policyOf(isOperator, current?.name ?? name).previewSet({ ...body, definition });
   return (
     <Editor
       {...(current
-        ? { current, label: 'Edit', title: `Policy ${current.name}` }
+        ? { label: 'Edit', confirm: 'Save', title: `Policy ${current.name}` }
         : { isNew: true, label: 'Create policy', title: 'New policy' })}
       operation={`put ${isOperator ? 'operator-' : ''}policies/{policy}`}
       main={['pattern', 'apply_to', 'definition.max-length', 'definition.max-age']}
       isAllowed={mayChange(isOperator)}
-      preview={preview}
-      save={save}
+      edit={policyEdit((name) => policyOf(isOperator, name), current)}
     />
   );
 }

@@ -1,11 +1,20 @@
 /** Reminders and recurring jobs, with their coming times and last outcomes. */
 import type { VNode } from 'preact';
-import type { ScheduleEntry } from '../../client/connect.ts';
+import type { ScheduleDescription, ScheduleEntry } from '../../client/connect.ts';
 import { optional } from '../../reports/loading.ts';
 import { timingText } from '../../reports/units.ts';
-import { confirmation, Delete } from '../editing/editor.tsx';
+import { UNCHANGED } from '../editing/changes.ts';
+import { Delete } from '../editing/editor.tsx';
+import { confirmation, nameTaken } from '../editing/edits.ts';
+import {
+  DESTINATION_KINDS,
+  declarationOf,
+  saveSchedule,
+  scheduleTexts,
+} from '../editing/schedule-edit.ts';
 import { Action } from '../shared/action.tsx';
-import { parseJson, time, withZone } from '../shared/format.ts';
+import { exactBody } from '../shared/exact.ts';
+import { parseJson, time } from '../shared/format.ts';
 import { Input, type Values } from '../shared/forms.tsx';
 import { Await, Badge, Card, Fields, Heading, Table } from '../shared/layout.tsx';
 import { currentQuery, href, withQuery } from '../shared/location.ts';
@@ -85,10 +94,11 @@ function Actions({ entry }: { entry: ScheduleEntry }): VNode {
       <Action
         isAllowed={isAllowed}
         label="Edit"
+        confirm="Save"
         title={`Schedule ${name}`}
         run={(values) => edit(entry, values)}
       >
-        <TimingInputs initial={textsOf(entry)} />
+        <TimingInputs initial={scheduleTexts(entry)} />
       </Action>
       <Delete isAllowed={isAllowed} name={name} resource={schedule} next={withQuery({ at: '' })}>
         Its coming occurrences are not published.
@@ -97,75 +107,34 @@ function Actions({ entry }: { entry: ScheduleEntry }): VNode {
   );
 }
 
-/** The fields that the form's timing inputs set. A time without a zone is local. */
-function timingOf({ cron, timezone, every, at }: Values): object {
-  const given = {
-    cron,
-    timezone,
-    every,
-    at:
-      at &&
-      withZone(at)
-        .replace(' ', 'T')
-        .replace(/(T\d\d:\d\d)(?=[+Z-])/, '$1:00'),
-  };
-  return Object.fromEntries(Object.entries(given).filter(([, value]) => value));
-}
-
 function savedText(verb: string, saved: ScheduleEntry): string {
   const [due] = saved.next;
   return confirmation(`${verb} the schedule${due ? `. It is due at ${time(due)}` : ''}`, saved);
 }
 
 async function create(values: Values): Promise<string> {
-  const { name = '', kind = '', destination, text = '', contentType = '', routingKey } = values;
+  const { name = '', text = '', contentType = '', routingKey } = values;
   const schedule = client.schedule(name);
   if (await optional(schedule.describe()))
-    throw Object.assign(new Error('This schedule exists. Choose another name.'), {
-      code: 'name_taken',
-    });
+    throw nameTaken('This schedule exists. Choose another name.');
   if (contentType === 'application/json') parseJson('The body', text);
   const created = await schedule.set({
-    ...timingOf(values),
-    [kind]: destination,
+    ...declarationOf(values),
     message: { text, contentType, ...(routingKey && { routingKey }) },
   });
   return savedText('Created', created);
 }
 
-function textsOf(entry: ScheduleEntry): Values {
-  const { cron = '', timezone = '', every = '', at } = entry;
-  const [kinds, destination] = targetOf(entry);
-  return {
-    kind: kinds.slice(0, -1),
-    destination,
-    cron,
-    timezone: cron && timezone,
-    every: `${every}`,
-    at: at ? time(at) : '',
-  };
-}
-
-/** Keeps the message and the pause as they are by now. Only a description can carry the stored message. */
 async function edit(opened: ScheduleEntry, values: Values): Promise<string> {
-  const schedule = client.schedule(opened.name);
-  const stored = await schedule.describe();
-  if (JSON.stringify(textsOf(stored)) !== JSON.stringify(textsOf(opened)))
-    throw new Error('The schedule has changed since you read it. Go back, and edit it again.');
-  const { kind = '', destination } = values;
-  const { name, state, paused, next, last, missed, message } = stored;
-  const kept = { name, state, paused, next, last, missed, message };
-  return savedText(
-    'Saved',
-    await schedule.set({ ...kept, ...timingOf(values), [kind]: destination }),
-  );
+  const saved = await saveSchedule(client.schedule(opened.name), opened, values);
+  return saved ? savedText('Saved', saved) : UNCHANGED;
 }
 
 function TimingInputs({ initial }: { initial: Values }): VNode {
   const { kind, destination, cron, timezone, every, at } = initial;
   return (
     <div class="pair">
-      <Input label="Kind" name="kind" initial={kind} choices={['queue', 'stream', 'exchange']} />
+      <Input label="Kind" name="kind" initial={kind} choices={DESTINATION_KINDS} required />
       <Input label="Destination" name="destination" initial={destination} required />
       <Input label="Cron" name="cron" initial={cron} hint="Such as 30 2 * * MON-FRI." />
       <Input
@@ -211,7 +180,10 @@ function Create(): VNode {
 }
 
 function Detail({ name }: { name: string }): VNode {
-  const loaded = usePoll(() => client.schedule(name).describe(), [name]);
+  const loaded = usePoll(
+    () => exactBody<ScheduleDescription>((own) => own.schedule(name).describe()),
+    [name],
+  );
   return (
     <Card isOpened title={name} tools={<a href={withQuery({ at: '' })}>Close</a>}>
       <Await value={loaded}>

@@ -1,11 +1,12 @@
-/** The dialog that every change goes through. Confirming does what it showed, and no more (SPEC CF5). */
+/** The dialog that every change goes through. Confirming does what it showed, and no more (SPEC CF5, CF7). */
 
 import { type ComponentChildren as Children, Fragment, type VNode } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { ConsentOptions } from '../../client/connect.ts';
+import { type Extent, hasOutgrown, RECOUNT_NOTE } from '../../reports/extent.ts';
 import { withoutHttpAdvice } from '../../reports/loading.ts';
+import type { Plan } from '../../reports/plans.ts';
 import { count } from '../../reports/units.ts';
-import { asFields } from '../../wire/fields.ts';
+import type { Question } from '../editing/consent.ts';
 import { Form, type Values, valuesOf } from './forms.tsx';
 import { Problem } from './layout.tsx';
 import type { Loaded } from './polling.ts';
@@ -19,20 +20,19 @@ export interface Controls {
   onProgress(messages: number, outcome?: string): void;
 }
 
-export interface Checked {
-  readonly cautions: readonly string[];
-  /** One of them says that messages may be removed or repeated. */
-  readonly isLoss?: boolean;
-}
+/** Returns the confirmation to show. `accepted` is the question that the user has ticked for these values. */
+export type Run = (
+  values: Values,
+  controls: Controls,
+  accepted: Question | undefined,
+) => Promise<string | Question>;
 
-/** Returns the confirmation to show. */
-type Run = (values: Values, controls: Controls, consent: ConsentOptions) => Promise<string>;
-
-export interface Previewed {
-  readonly content: Children;
-  /** Undefined if there is nothing to do. */
-  readonly run: Run | undefined;
-}
+/** A run that spares later messages has `recount`. For any other, the dialog compares the `extent` of a second preview. */
+export type Previewed = { readonly content: Children } & (
+  | { readonly run: Run; readonly recount: Plan<unknown>['recount']; readonly extent?: never }
+  | { readonly run: Run; readonly recount?: never; readonly extent: Extent }
+  | { readonly run: undefined; readonly recount?: never; readonly extent?: never }
+);
 
 type Preview = (values: Values, signal: AbortSignal) => Promise<Previewed>;
 
@@ -42,6 +42,8 @@ type Work = { run: Run; preview?: never } | { run?: never; preview: Preview };
 type ActionProps = Work & {
   label: string;
   title: string;
+  /** The label of the button that confirms, if it is not `label`. */
+  confirm?: string | undefined;
   /** Whether the user has the permissions. Otherwise there is no button. */
   isAllowed: boolean;
   tone?: 'primary' | 'danger' | undefined;
@@ -49,7 +51,7 @@ type ActionProps = Work & {
   /** Completes "12 … so far", for a run that takes many requests. */
   verb?: string;
   /** Returns what the user must accept before the action runs. */
-  check?: ((values: Values) => Promise<Checked>) | undefined;
+  check?: (values: Values) => readonly string[];
   children?: Children;
 };
 
@@ -125,17 +127,17 @@ function usePreview(
   return state.id === id ? state : {};
 }
 
-function Dialog(props: ActionProps & { onClose: () => void }): VNode {
-  const { label, title, tone = 'primary', verb, preview, check, children, onClose } = props;
+function Dialog({ children, onClose, ...props }: ActionProps & { onClose: () => void }): VNode {
+  const { label, confirm = label, title, tone = 'primary', verb, preview } = props;
   const dialog = useRef<HTMLDialogElement>(null);
   const [abort] = useState(() => new AbortController());
   const [key, setKey] = useState<string>();
   const [attempt, setAttempt] = useState(0);
   const [progress, setProgress] = useState<number>();
-  const [checked, setChecked] = useState<Checked & { key: string }>();
+  const [asked, setAsked] = useState<Question & { key: string; id: number }>();
   const previewed = usePreview(preview, key, attempt);
   const run = props.run ?? previewed.data?.run;
-  const cautions = checked && checked.key === key ? checked.cautions : [];
+  const question = asked?.key === key ? asked : undefined;
   const readForm = (): void => {
     const form = dialog.current?.querySelector('form');
     if (form) setKey(keyOf(valuesOf(form)));
@@ -155,24 +157,23 @@ function Dialog(props: ActionProps & { onClose: () => void }): VNode {
     setKey(submitted);
     if (run === undefined || (preview && submitted !== key)) return;
     refusePaddedNames(values);
-    const isAccepted = isTicked && checked?.key === submitted;
-    const found = isAccepted ? undefined : await check?.(values);
-    if (abort.signal.aborted) return;
-    if (found?.cautions.length) return setChecked({ key: submitted, ...found });
-    const acceptLoss = Boolean(isAccepted && checked.isLoss);
-    const runner = { run, verb, signal: abort.signal, acceptLoss, setProgress };
-    const detail = await withWarnings(() => untilStopped(runner, values), cautions).catch(
-      (error) => {
+    const { signal } = abort;
+    const accepted = isTicked && asked?.key === submitted ? asked : undefined;
+    const runner = { run, verb, signal, accepted, setProgress };
+    const doubt = await doubtOf(props, { values, shown: previewed.data, accepted, signal });
+    if (signal.aborted) return;
+    const detail =
+      doubt ??
+      (await withWarnings(() => untilStopped(runner, values)).catch((error) => {
         // A failed run may have taken some of the counted messages.
         setAttempt(attempt + 1);
-        if (abort.signal.aborted) return `Failed: ${withoutHttpAdvice(error)}`;
-        if (asFields(error)['code'] !== 'would_remove') throw error;
-        const all = [...cautions, withoutHttpAdvice(error)];
-        setChecked({ key: submitted, cautions: all, isLoss: true });
-        return undefined;
-      },
-    );
-    if (detail === undefined) return;
+        if (signal.aborted) return `Failed: ${withoutHttpAdvice(error)}`;
+        throw error;
+      }));
+    if (typeof detail !== 'string') {
+      setAttempt(attempt + 1);
+      return setAsked({ ...detail, key: submitted, id: attempt });
+    }
     close();
     events.dispatchEvent(new CustomEvent('done', { detail }));
     refresh();
@@ -187,18 +188,41 @@ function Dialog(props: ActionProps & { onClose: () => void }): VNode {
         {children}
         {preview && <PreviewResult {...previewed} again={() => setAttempt(attempt + 1)} />}
         {verb && <Progress verb={verb} messages={progress} />}
-        {cautions.length > 0 && <Cautions key={cautions.join()} cautions={cautions} />}
+        {question && <Cautions key={question.id} cautions={question.cautions} />}
         <div class="row end buttons">
           <button type="button" onClick={close}>
             Back
           </button>
           <button type="submit" class={tone} disabled={run === undefined}>
-            {label}
+            {confirm}
           </button>
         </div>
       </Form>
     </dialog>
   );
+}
+
+interface Confirmation {
+  readonly values: Values;
+  readonly shown: Previewed | undefined;
+  readonly accepted: Question | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** Counts again, and returns a question if the run would now do more than the dialog shows. */
+async function doubtOf(
+  { check, preview }: Pick<ActionProps, 'check' | 'preview'>,
+  { values, shown, accepted, signal }: Confirmation,
+): Promise<Question | undefined> {
+  const cautions = accepted ? [] : (check?.(values) ?? []);
+  if (cautions.length > 0) return { cautions };
+  let change = await shown?.recount?.({ signal });
+  if (shown?.extent) {
+    const now = (await preview?.(values, signal))?.extent;
+    if (!now || hasOutgrown(shown.extent, now)) change = 'this has changed since it was counted';
+  }
+  if (change === undefined) return undefined;
+  return { cautions: [`Nothing was done, because ${change}. Check the new figures`] };
 }
 
 /** A page would not show the space. */
@@ -213,40 +237,34 @@ interface Runner {
   readonly run: Run;
   readonly verb: string | undefined;
   readonly signal: AbortSignal;
-  readonly acceptLoss: boolean;
+  readonly accepted: Question | undefined;
   setProgress(messages: number | undefined): void;
 }
 
 async function untilStopped(
-  { run, verb, signal, acceptLoss, setProgress }: Runner,
+  { run, verb, signal, accepted, setProgress }: Runner,
   values: Values,
-): Promise<string> {
+): Promise<string | Question> {
   let latest = '';
   const onProgress: Controls['onProgress'] = (messages, outcome) => {
     latest = outcome ?? `${count(messages)} ${verb}.`;
     setProgress(messages);
   };
   try {
-    return await run(values, { signal, onProgress }, { acceptLoss });
+    return await run(values, { signal, onProgress }, accepted);
   } catch (error) {
     if (error !== signal.reason) throw error;
     return `Stopped. ${latest}`;
   }
 }
 
-/** Appends the warnings that arrive during an action to its confirmation, unless the user has accepted them. */
-async function withWarnings(
-  run: () => Promise<string>,
-  accepted: readonly string[],
-): Promise<string> {
+/** Appends the warnings that arrive during an action to its confirmation. */
+async function withWarnings(run: () => Promise<string | Question>): Promise<string | Question> {
   const warnings = new Set<string>();
   const add = (event: Event) => warnings.add(`Warning: ${(event as CustomEvent<string>).detail}.`);
   events.addEventListener('warning', add);
-  const confirmation = await run().finally(() => events.removeEventListener('warning', add));
-  // The client can put the resource's name before a warning's text.
-  const endings = accepted.map((caution) => `${caution.replace(/^Warning/, '')}.`);
-  const others = [...warnings].filter((one) => !endings.some((ending) => one.endsWith(ending)));
-  return [confirmation, ...others].join(' ');
+  const result = await run().finally(() => events.removeEventListener('warning', add));
+  return typeof result === 'string' ? [result, ...warnings].join(' ') : result;
 }
 
 function PreviewResult({ data, error, again }: Loaded<Previewed> & { again(): void }): VNode {
@@ -254,6 +272,7 @@ function PreviewResult({ data, error, again }: Loaded<Previewed> & { again(): vo
     return (
       <div class="stack" aria-live="polite">
         {data.content}
+        {data.extent && <p class="muted">{RECOUNT_NOTE}.</p>}
       </div>
     );
   if (error === undefined) return <p class="empty">Loading…</p>;

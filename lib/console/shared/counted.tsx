@@ -32,7 +32,7 @@ interface Counted<Bound> {
 }
 
 export function counted<Bound>(
-  { count, bound, verify }: Plan<Bound>,
+  { count, bound, recount }: Plan<Bound>,
   {
     verb,
     noun,
@@ -41,22 +41,16 @@ export function counted<Bound>(
     text = `This would ${verb} ${plural(count, noun)}.`,
   }: Counted<Bound>,
 ): Previewed {
-  if (count === 0)
-    return {
-      content: (
-        <p>
-          No {noun} is selected. {emptySelectionHint(selection)}
-        </p>
-      ),
-      run: undefined,
-    };
+  if (count === 0) return nothingToDo(`No ${noun} is selected. ${emptySelectionHint(selection)}`);
   return {
     content: (
       <p class={`notice ${verb === 'discard' ? 'warn' : 'plain'}`}>{text} Later ones stay.</p>
     ),
-    async run(_, controls) {
-      await verify({ signal: controls.signal });
-      return await run({ ...bound, ...controls });
-    },
+    recount,
+    run: (_, controls) => run({ ...bound, ...controls }),
   };
+}
+
+export function nothingToDo(reason: string): Previewed {
+  return { content: <p>{reason}</p>, run: undefined };
 }

@@ -6,6 +6,7 @@ import { planPurge } from '../../reports/plans.ts';
 import { plural } from '../../reports/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { Action, type Previewed } from './action.tsx';
+import { nothingToDo } from './counted.tsx';
 import { time } from './format.ts';
 import { Input } from './forms.tsx';
 import { Card } from './layout.tsx';
@@ -51,13 +52,15 @@ export function Removal({ kind, name }: { kind: 'stream' | 'queue'; name: string
   const mayPurge = mayDelete || (kind === 'queue' && permits.may('read', name));
   if (!mayPurge) return null;
   const preview = async (): Promise<Previewed> => {
-    const { text, bound } = await planPurge(client, kind, name);
-    const effects = await removalEffects(client, { [kind]: name }, 'purge');
+    const { count, text, bound, recount } = await planPurge(client, kind, name);
+    const { notes } = await removalEffects(client, { [kind]: name }, 'purge');
+    if (count === 0) return nothingToDo(`It has no messages to purge. ${notes.join(' ')}`);
     return {
+      recount,
       content: (
         <p>
           This permanently drops {text}
-          {kind === 'stream' && ', read or not'}. Later ones stay. <b>{effects.join(' ')}</b>
+          {kind === 'stream' && ', read or not'}. Later ones stay. <b>{notes.join(' ')}</b>
         </p>
       ),
       run: async () => `Purged ${plural((await destination.purge(bound)).purged, 'message')}.`,
@@ -85,7 +88,7 @@ export function Removal({ kind, name }: { kind: 'stream' | 'queue'; name: string
           isAllowed={mayDelete}
           next={href([])}
         >
-          This permanently deletes the {kind}, all messages that it has by then, and the progress of
+          This permanently deletes the {kind}, its messages, its kept messages, and the progress of
           its readers.
         </Delete>
       </div>

@@ -46,19 +46,25 @@ export function headerPairs(headersText: string): string {
   });
 }
 
+const LOCAL_TIME = /^\s*(\d{4}-\d\d-\d\d)(?:[ T](\d\d?)(:\d\d(?::[\d.]+)?))?\s*$/;
+
 /** A read position. A time without a zone is local. */
 export function position(input: string): number | string {
   const text = input.trim();
   if (/^-?(?:\d{1,15}|\d{1,3}(?:,\d{3})+)$/.test(text)) return Number(text.replaceAll(',', ''));
-  if (!/^\d{4}-\d\d-\d\d/.test(text)) return text;
-  const date = new Date(text.length === 10 ? `${text}T00:00` : text.replace(' ', 'T'));
-  return `ts:${date.toJSON() ?? text}`;
+  const [day] = /^\d{4}-\d\d-\d\d/.exec(text) ?? [];
+  if (day === undefined) return text;
+  const instant: string | null = new Date(withZone(text).replace(' ', 'T')).toJSON();
+  // `Date` moves a day that the month lacks into the next month.
+  if (instant && new Date(day).toJSON()?.startsWith(day)) return `ts:${instant}`;
+  throw new Error(`${JSON.stringify(text)} is not a valid time. Write it like 2026-01-31 09:00.`);
 }
 
 /** Adds this browser's offset to a time without a zone, so that a link means the same everywhere. */
 export function withZone(text: string): string {
-  const local = /^\s*(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d(?::[\d.]+)?))?\s*$/.exec(text);
-  const [, day, clock = '00:00'] = local ?? [];
+  const local = LOCAL_TIME.exec(text);
+  const [, day, hour = '0', rest = ':00'] = local ?? [];
+  const clock = hour.padStart(2, '0') + rest;
   const minutes = -new Date(`${day}T${clock}`).getTimezoneOffset();
   if (local === null || Number.isNaN(minutes)) return text;
   const offset = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);

@@ -2,25 +2,38 @@
 
 import { type ComponentChildren as Children, createContext, type VNode } from 'preact';
 import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { withoutHttpAdvice } from '../../reports/loading.ts';
 import { asFields } from '../../wire/fields.ts';
+import { inFormWords, type Labels } from './form-words.ts';
 import { Problem } from './layout.tsx';
 
 export type Values = Record<string, string>;
 
 /** The latest failure of a form, and the input that it concerns. */
-const Failure = createContext<{ error?: unknown; input?: string | undefined }>({});
+interface Failed {
+  readonly error?: { readonly code: unknown; readonly message: string };
+  readonly input?: string | undefined;
+}
+
+const Failure = createContext<Failed>({});
 
 function inputOf(form: HTMLFormElement, error: unknown): HTMLInputElement | undefined {
   const { code, details } = asFields(error);
   const inputs = [...form.querySelectorAll<HTMLInputElement>('input, select')];
-  const field = String(asFields(details)['field']).replace(/\[.*/, '');
+  const named = String(asFields(details)['field']).replace(/\[.*/, '');
+  const field = named === 'delivery_limit' ? 'max_attempts' : named;
   const byCode = /^(?:invalid_name|name_taken)$/.test(String(code))
     ? 'name'
     : /^(?:stream|queue|exchange)_not_found$/.test(String(code)) && 'destination';
   return (
     inputs.find(({ name }) => `${name}.`.startsWith(`${field}.`) || field.startsWith(`${name}.`)) ??
     inputs.find(({ name }) => name === byCode)
+  );
+}
+
+function labelsOf(form: HTMLFormElement): Labels {
+  const inputs = [...form.querySelectorAll<HTMLInputElement>('input, select')];
+  return Object.fromEntries(
+    inputs.map(({ name, labels }) => [name, labels?.[0]?.textContent ?? name]),
   );
 }
 
@@ -37,7 +50,7 @@ export function Form({
   style?: 'stack' | 'row';
   children: Children;
 }): VNode {
-  const [failure, setFailure] = useState<{ error?: unknown; input?: string | undefined }>({});
+  const [failure, setFailure] = useState<Failed>({});
   const [isBusy, setBusy] = useState(false);
   const run = async (form: HTMLFormElement) => {
     setBusy(true);
@@ -49,7 +62,8 @@ export function Form({
       input?.closest('details')?.setAttribute('open', '');
       input?.focus();
       if (!input) form.closest('dialog')?.scrollTo(0, 0);
-      setFailure({ error, input: input?.name });
+      const message = inFormWords(error, labelsOf(form));
+      setFailure({ error: { code: asFields(error)['code'], message }, input: input?.name });
     }
     setBusy(false);
   };
@@ -118,7 +132,11 @@ export function Input({
       <div id={`${id}-note`} class="muted">
         {isInvalid ? (
           <Problem
-            error={{ message: withoutHttpAdvice(failure.error).replace(`${given.name}: `, '') }}
+            error={{
+              message: failure.error?.message
+                .replace(`${given.name}: `, '')
+                .replace(`${label}: `, ''),
+            }}
           />
         ) : (
           hint?.split('`').map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))

@@ -38,16 +38,18 @@ export function Card({
 }: {
   title: string;
   tools?: Children;
-  /** The user has just selected it, so it must be in view. */
+  /** The user has just selected it, so it must be in view and have the focus. */
   isOpened?: boolean;
   children: Children;
 }): VNode {
   const card = useRef<HTMLElement>(null);
   useEffect(() => {
-    if (isOpened) card.current?.scrollIntoView({ block: 'nearest' });
+    if (!isOpened) return;
+    card.current?.focus({ preventScroll: true });
+    card.current?.scrollIntoView({ block: 'nearest' });
   }, [isOpened, title]);
   return (
-    <section ref={card} class="card" aria-label={title}>
+    <section ref={card} class="card" aria-label={title} {...(isOpened && { tabIndex: -1 })}>
       <div class="heading">
         <h2>{title}</h2>
         <div class="row">{tools}</div>

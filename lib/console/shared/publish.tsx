@@ -1,6 +1,7 @@
 /** The publish form, for any destination. */
 import type { ComponentChildren, VNode } from 'preact';
 import type { OutgoingMessage } from '../../client/connect.ts';
+import { charsetOf } from '../../wire/content-type.ts';
 import { Action } from './action.tsx';
 import { parseJson } from './format.ts';
 import { Input, type Values } from './forms.tsx';
@@ -52,6 +53,7 @@ function messageOf(values: Values): OutgoingMessage {
   const isJson = !type && /^\s*[[{]/.test(body);
   if (isJson)
     parseJson('Without a content type such as text/plain, the body is sent as JSON, but it', body);
+  refuseOtherCharset(body, type);
   const contentType = isJson ? 'application/json' : type;
   return {
     text: body,
@@ -63,4 +65,9 @@ function messageOf(values: Values): OutgoingMessage {
     ...(priority && { properties: { priority: Number(priority) } }),
     ...(delay && { delayMs: Math.round(Number(delay) * 1_000) }),
   };
+}
+
+function refuseOtherCharset(body: string, contentType = ''): void {
+  if (/^\p{ASCII}*$/u.test(body) || /^utf-?8$/i.test(charsetOf(contentType) ?? 'utf-8')) return;
+  throw new Error('The body is sent as UTF-8. Remove the other charset from the content type.');
 }

@@ -78,7 +78,7 @@ function overriddenLimits(policy: Policy, { settings }: NamedStream): StreamWarn
   });
 }
 
-/** The field of the first of these settings that the policy has, as it was written. */
+/** The field of the first of these settings that the policy has. */
 function keyPath({ definition }: Policy, names: readonly string[]): string | undefined {
   const keys = Object.keys(definition);
   const [key] = names.flatMap((name) => keys.filter((one) => settingName(one) === name));

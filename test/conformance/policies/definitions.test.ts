@@ -114,7 +114,7 @@ describe.each(STORES)('definitions, in %s', (store) => {
         { destination_type: 'stream' },
       ],
       policies: [{ apply_to: 'classic_queues', priority: 2 }],
-      operator_policies: [{ definition: { max_length: 50 } }],
+      operator_policies: [{ definition: { 'max-length': 50 } }],
     });
   });
 });

@@ -75,6 +75,18 @@ describe.each(STORES)('policies, in %s', (store) => {
     }
   });
 
+  test('POL20: the keys of a definition are returned with hyphens', async ({ api }) => {
+    const definition = { 'max-length': 2, 'message-ttl': null, expires: '1D' };
+
+    const saved = await set(api, 'policies/p', {
+      definition: { max_length: 2, message_ttl: null, expires: '1D' },
+    });
+
+    const [listed] = (await call(api, 'GET policies')).items;
+    const [exported] = (await call(api, 'GET definitions')).policies;
+    for (const one of [saved, listed, exported]) expect(one.definition).toEqual(definition);
+  });
+
   test('POL3 POL5: the lower number wins, and a declaration still compares with its own settings', async ({
     api,
   }) => {

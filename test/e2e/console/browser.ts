@@ -31,8 +31,8 @@ function trackRouting() {
 }
 
 /** Opens a page on which `follow` and `press` work. */
-export async function openPage(browser: Browser) {
-  const page = await browser.newPage({ viewport: WIDE, timezoneId: 'Europe/Stockholm' });
+export async function openPage(browser: Browser, timezoneId = 'Europe/Stockholm') {
+  const page = await browser.newPage({ viewport: WIDE, timezoneId });
   await page.addInitScript(trackRouting);
   return page;
 }
@@ -97,7 +97,7 @@ export async function act(page, name, fields = {}) {
     const isSelect = await input.evaluate((element) => element.tagName === 'SELECT');
     await (isSelect ? input.selectOption(value) : input.fill(value));
   }
-  await press(dialog, name);
+  await press(dialog, name === 'Edit' ? 'Save' : name);
 }
 
 /** Accepts the cautions of the open dialog, and presses its button again. */

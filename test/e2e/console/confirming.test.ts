@@ -1,7 +1,7 @@
 /** Confirming does what the dialog showed, and its result is reported as it was. */
 import { expect } from 'vitest';
 import type { Client, Queue } from '../../../lib/client/connect.ts';
-import { act, answer, press, region, test, textOf } from './browser.ts';
+import { accept, act, answer, press, region, test, textOf } from './browser.ts';
 
 const jobs = (length: number, key = 'acme') => Array.from({ length }, () => ({ key, text: 'job' }));
 
@@ -18,49 +18,6 @@ async function withLetters(varve: Client): Promise<Queue> {
   await expect.poll(async () => (await varve.queue('failed').describe()).depth).toBe(3);
   return varve.queue('failed');
 }
-
-test('T39 CF5: nothing is saved after a failed preview, other values or Back', async ({
-  page,
-  url,
-  varve,
-}) => {
-  const queue = await withJobs(varve);
-  const dialog = page.getByRole('dialog');
-  await page.goto(`${url}/#/queues/jobs`);
-
-  await page.route('**/preview', (route) => route.abort(), { times: 1 });
-  await act(page, 'Edit settings', { 'Max length': '2' });
-  await textOf(dialog.getByRole('alert')).toContain('unreachable');
-  expect(await dialog.getByLabel('Go on anyway').count()).toBe(0);
-
-  // The value changes while its preview is under way.
-  const changed = Promise.withResolvers<void>();
-  await page.route('**/preview', (route) => changed.promise.then(() => route.continue()), {
-    times: 1,
-  });
-  await press(dialog, 'Edit settings');
-  await dialog.getByLabel('Max length', { exact: true }).fill('1');
-  changed.resolve();
-  await dialog.locator('form[aria-busy="false"]').waitFor();
-  expect(await dialog.getByLabel('Go on anyway').count()).toBe(0);
-  await press(dialog, 'Edit settings');
-  await textOf(dialog.getByRole('alert')).toContain('about 2 messages');
-  await press(dialog, 'Back');
-
-  const left = Promise.withResolvers<void>();
-  await page.route('**/preview', (route) => left.promise.then(() => route.continue()), {
-    times: 1,
-  });
-  await act(page, 'Edit settings', { Lease: '1h' });
-  await press(dialog, 'Back');
-  const previewed = page.waitForResponse('**/preview');
-  left.resolve();
-  await previewed;
-  await act(page, 'Publish', { Body: 'a later request' });
-  await textOf(page.getByRole('status')).toContain('Stored');
-  const { settings, depth } = await queue.describe();
-  expect([settings, depth]).toEqual([{}, 4]);
-});
 
 test.for([
   ['?key=acme', 'Discard'],
@@ -169,7 +126,7 @@ test('CF3: the second editor of a policy is told of the first', async ({ page, u
   await page.getByLabel('Max length', { exact: true }).fill('6');
 
   await policy.set({ pattern: '^none', definition: { 'max-length': 5, lease: '1h' } });
-  await press(page.getByRole('dialog'), 'Edit');
+  await press(page.getByRole('dialog'), 'Save');
 
   await textOf(page.getByRole('alert')).toMatch(/has changed since you read it.*lease/);
   expect((await policy.describe()).definition).toEqual({ 'max-length': 5, lease: '1h' });
@@ -215,4 +172,114 @@ test('CF6: says that a queue exists, and which destination missed a publish', as
   await textOf(page.locator('h1')).toBe('events');
   await act(page, 'Publish', { Body: 'a' });
   await textOf(page.getByRole('status')).toMatch(/^Routed to jobs \(stored\), but not to full \(/);
+});
+
+async function confirmAgain(page, name: string, figures: string | RegExp): Promise<void> {
+  const dialog = page.getByRole('dialog');
+  await press(dialog, name);
+  await textOf(dialog.getByRole('alert')).toContain('Nothing was done');
+  await textOf(dialog).toMatch(figures);
+}
+
+test('CF7: Retry now asks again once more jobs have failed', async ({ page, url, varve }) => {
+  const queue = varve.queue('jobs');
+  await queue.declare({ maxAttempts: 2, backoff: { base: '1h' } });
+  const fail = async (count: number) => {
+    await queue.publish(jobs(count));
+    const claim = await queue.receive({ max: count });
+    await claim.nack(claim.messages);
+  };
+  await fail(1);
+  await page.goto(`${url}/#/queues/jobs`);
+  await press(page, 'Retry now');
+  await textOf(page.getByRole('dialog')).toContain('make 1 waiting message due');
+
+  await fail(20);
+  await confirmAgain(page, 'Retry now', /21 waiting messages due now. 21 are on their last/);
+
+  expect(await queue.describe()).toMatchObject({ retrying: 21 });
+  await accept(page, 'Retry now');
+  await textOf(page.getByRole('status')).toContain('Made 21 waiting messages due');
+});
+
+test('CF7: Delete asks again about more messages, and about kept ones', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const queue = varve.queue('jobs');
+  await queue.declare();
+  await page.goto(`${url}/#/queues/jobs`);
+  await press(page, 'Delete');
+  await textOf(page.getByRole('dialog')).toContain('you are asked again');
+
+  await queue.publish(jobs(24));
+  const claim = await queue.receive({ max: 3 });
+  await claim.nack(claim.messages, { terminal: true });
+  await expect.poll(() => queue.describe()).toMatchObject({ depth: 21, kept: [{ messages: 3 }] });
+  await confirmAgain(page, 'Delete', /It has 21 messages. 3 kept messages will be erased/);
+  await queue.publish(jobs(44));
+  await page.getByLabel('Go on anyway').check();
+  await confirmAgain(page, 'Delete', /It has 65 messages/);
+
+  await queue.publish(jobs(1));
+  await accept(page, 'Delete');
+  await textOf(page.getByRole('status')).toBe('Deleted jobs.');
+});
+
+test('CF5 CF7: Purge spares a queue that was created again, and needs messages', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const queue = await withJobs(varve);
+  const dialog = page.getByRole('dialog');
+  await page.goto(`${url}/#/queues/jobs`);
+  await press(page, 'Purge');
+  await textOf(dialog).toContain('3 waiting messages');
+
+  await queue.delete();
+  await queue.declare();
+  await queue.publish(jobs(12));
+  await confirmAgain(page, 'Purge', /12 waiting messages.*deleted and created again/s);
+
+  expect(await queue.describe()).toMatchObject({ depth: 12 });
+  await accept(page, 'Purge');
+  await textOf(page.getByRole('status')).toBe('Purged 12 messages.');
+  await press(page, 'Purge');
+  await textOf(dialog).toContain('no messages to purge');
+  expect(await dialog.getByRole('button', { name: 'Purge' }).isDisabled()).toBe(true);
+});
+
+test('CF4: Delete names what depends on the resource', async ({ page, url, varve }) => {
+  const message = { key: 'a', text: 'a' };
+  for (const name of ['spare', 'dlx']) await varve.exchange(name).declare({ type: 'fanout' });
+  await varve.exchange('events').declare({ type: 'topic', alternateExchange: 'spare' });
+  await varve.queue('failed').declare();
+  await varve.queue('jobs').declare({ deadLetterQueue: 'failed' });
+  await varve.queue('mails').declare({ deadLetterExchange: 'dlx' });
+  await varve.queue('unrelated').declare({ deadLetterQueue: 'jobs' });
+  await varve.exchange('dlx').bind({ destination: 'failed', destinationType: 'queue' });
+  await varve.stream('orders').declare();
+  await varve.stream('orders').group('billing').declare({ deadLetterQueue: 'failed' });
+  await varve.superStream('clicks').declare({ partitions: 2 });
+  await varve.group({ superStream: 'clicks', name: 'counter' }).declare();
+  await varve.exchange('events').bind({ destination: 'clicks', destinationType: 'exchange' });
+  await varve.schedule('tick').set({ exchange: 'clicks', every: '1D', message });
+
+  for (const [view, effects] of Object.entries({
+    'streams/orders/settings': 'It loses 1 group: billing.',
+    'super-streams/clicks/settings':
+      'It loses 1 group: counter. It loses 1 binding, from events. 1 schedule will have no destination: tick.',
+    'queues/failed/status':
+      'It loses 1 binding, from dlx. It receives the dead letters of jobs, mails, orders / billing.',
+    'exchanges/spare': 'It is the alternate exchange of events.',
+    'exchanges/dlx': 'It no longer routes to failed. It receives the dead letters of mails.',
+  })) {
+    await page.goto(`${url}/#/${view}`);
+    await textOf(page.locator('h1')).toBe(view.split('/')[1]);
+    await press(page, 'Delete');
+    await textOf(page.getByRole('dialog').locator('[aria-live] b')).toBe(effects);
+    await press(page.getByRole('dialog'), 'Back');
+  }
 });

@@ -18,27 +18,16 @@ async function withDead(varve: Client): Promise<Group> {
   return group;
 }
 
-test('CF5 T39: a failed preview confirms neither a group’s redrive nor a policy’s deletion', async ({
-  page,
-  url,
-  varve,
-}) => {
+test('CF5: a failed count does not confirm a group’s redrive', async ({ page, url, varve }) => {
   await withDead(varve);
-  await varve.policy('limits').set({ pattern: '^orders', definition: { 'max-length': 5 } });
   const dialog = page.getByRole('dialog');
-  await page.route(/\/(?:discard|preview)\b/, (route) => route.abort());
+  await page.route(/\/discard\b/, (route) => route.abort());
 
   await page.goto(`${url}/#/streams/orders/groups/bill`);
   await textOf(region(page, 'Error types')).toContain(LONG_ERROR);
   await press(page, 'Redrive');
   await textOf(dialog.getByRole('alert')).toContain('unreachable');
   expect(await dialog.getByRole('button', { name: 'Redrive' }).isDisabled()).toBe(true);
-
-  await page.goto(`${url}/#/policies`);
-  await textOf(page.locator('main')).toContain('max-length: 5');
-  await act(page, 'Delete');
-  await textOf(dialog.getByRole('alert')).toContain('unreachable');
-  expect(await varve.policy('limits').describe()).toMatchObject({ name: 'limits' });
 });
 
 test('MO11: the errors follow Retry now, and Add target names the worker', async ({

@@ -1,32 +1,9 @@
-/** A dialog names each slip once: before it saves, or else in its confirmation. */
+/** A dialog names each slip: in a refusal, or else in its confirmation. */
 import { expect } from 'vitest';
-import { accept, act, test, textOf } from './browser.ts';
+import { act, test, textOf } from './browser.ts';
 
 test.for([
-  [
-    'policies',
-    'Create policy',
-    { Pattern: '^jobs', Priority: '1', Lease: '1min' },
-    '"b" and "a" both match',
-  ],
-  ['queues/jobs/settings', 'Edit settings', { Expires: '6m' }, 'expires 6m means'],
-] as const)(
-  'IN28 T54: in %s, %s with %j warns first, and once',
-  async ([view, action, fields, warning], { page, url, varve }) => {
-    await varve.queue('jobs').declare();
-    await varve.policy('a').set({ pattern: '^jobs', definition: { 'max-length': 5 } });
-    await page.goto(`${url}/#/${view}`);
-    const alert = page.getByRole('dialog').getByRole('alert');
-
-    await act(page, action, { ...(action.startsWith('Create') && { Name: 'b' }), ...fields });
-    await textOf(alert).toMatch(new RegExp(warning, 's'));
-    expect((await alert.textContent()).match(new RegExp(warning, 'gs'))).toHaveLength(1);
-    await accept(page, action);
-    await textOf(page.locator('.toast')).toMatch(/^(?:Created b|Saved the \w+)\.$/);
-  },
-);
-
-test.for([
+  ['policies', 'Create policy', { Pattern: '^jobs', Expires: '6m' }, '6m means 6 minutes'],
   ['streams', 'Create stream', { 'Max age': '6m' }, '6m means 6 minutes'],
   ['streams', 'Create stream', { 'Max length': '5' }, 'far below one segment'],
 ] as const)(

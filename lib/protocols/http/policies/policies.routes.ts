@@ -11,6 +11,7 @@ import {
   type PolicyKind,
   parsePolicy,
 } from '../../../core/policies/policy.ts';
+import { policyKey } from '../../../core/policies/policy-keys.ts';
 import { type Fields, tryParse } from '../../../core/values/field-table.ts';
 import {
   changePolicies,
@@ -103,7 +104,7 @@ function declaration(kind: PolicyKind) {
       const schema = (field.type.shape.kind === 'custom' ? z.string() : requestSchema(field))
         .nullish()
         .describe(field.description);
-      return [[name.replaceAll('_', '-'), schema]] as const;
+      return [[policyKey(name), schema]] as const;
     });
     return z.strictObject({
       ...requestFields(POLICY_FIELDS, {
@@ -251,7 +252,7 @@ function getRoute({ kind, path, id, noun, permission }: Variant): Route {
     alsoAdmits: inspectsPolicies,
     tag: 'Policies',
     summary: `Get ${noun}`,
-    description: 'Returns the definition as it was written.',
+    description: 'The keys of its definition have hyphens, however they were written.',
     response: cacheableJson('The policy.', policyWithProgress),
     errors: [...STORE_ERRORS, 'invalid_name', 'policy_not_found'],
     async handle({ components, params: { policy: name } }) {
