@@ -85,7 +85,7 @@ describe('the reference page', () => {
     const response = await api.open('GET /v1/docs');
 
     expect(await response.text()).toContain(
-      'curl &#39;http://127.0.0.1:4600/v1/streams/orders/messages?create=true&#39;',
+      'curl &#39;http://127.0.0.1:4600/v1/streams/orders/messages&#39;',
     );
   });
 });

@@ -56,7 +56,6 @@ export const publishRoute = defineRoute({
     'too_many_messages',
   ],
   example: {
-    query: 'create=true',
     contentType: 'application/json',
     body: '{"messages":[{"json":{"magnitude":5.1},"key":"ak"}]}',
   },

@@ -23,12 +23,24 @@ export interface PageContext {
   readonly document: ApiDocument;
   /** The origin shown in examples. */
   readonly origin: string;
+  /** The credentials that the service accepts, of which examples send the first. */
+  readonly logins: readonly (keyof typeof CURL_LOGINS)[];
+}
+
+const CURL_LOGINS = {
+  token: '--oauth2-bearer "$VARVE_TOKEN"',
+  password: '-u "$VARVE_USERNAME:$VARVE_PASSWORD"',
+};
+
+function sampleOf(operation: DescribedOperation, { origin, logins: [login] }: PageContext): string {
+  const sample = operation['x-codeSamples'][0].source.replaceAll(SAMPLE_ORIGIN, origin);
+  return login === undefined ? sample : `${sample} \\\n  ${CURL_LOGINS[login]}`;
 }
 
 export function operationArticle(endpoint: Endpoint, context: PageContext): Html {
   const { method, path, operation } = endpoint;
   const { operationId, summary, description, parameters, requestBody, responses } = operation;
-  const sample = operation['x-codeSamples'][0].source.replaceAll(SAMPLE_ORIGIN, context.origin);
+  const sample = sampleOf(operation, context);
   return html`<article id="${operationId}">
 <h3><a class="anchor" href="#${operationId}">${summary}</a></h3>
 <p class="route"><span class="method ${method.toLowerCase()}">${method}</span> <code>${breakable(path)}</code></p>

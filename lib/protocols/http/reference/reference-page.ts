@@ -6,8 +6,12 @@ import { schemaAnchor, typeText } from './schema-text.ts';
 import { STYLE } from './style.ts';
 import { errorTable, fieldTable, parameterTable } from './tables.ts';
 
-export function renderReference(document: ApiDocument, origin: string): string {
-  const context = { document, origin };
+export function renderReference(
+  document: ApiDocument,
+  origin: string,
+  logins: PageContext['logins'] = [],
+): string {
+  const context = { document, origin, logins };
   const { info } = document;
   const page = html`<!doctype html>
 <html lang="en">

@@ -16,7 +16,7 @@ import { defineRoute, describeJson, rawResponse } from '../shared/route.ts';
 export function descriptionRoutes(all: () => readonly Route[]): readonly Route[] {
   const document = lazy(() => buildDocument(all()));
   const json = lazy(() => entity(JSON.stringify(document()), 'application/json'));
-  let page: (Entity & { readonly origin: string }) | undefined;
+  let page: (Entity & { readonly variant: string }) | undefined;
   return [
     defineRoute({
       id: 'getApiDocument',
@@ -53,8 +53,10 @@ export function descriptionRoutes(all: () => readonly Route[]): readonly Route[]
       }),
       handle({ request }) {
         const origin = exampleOrigin(request.raw.url);
-        if (page?.origin !== origin) {
-          page = { ...pageEntity(renderReference(document(), origin)), origin };
+        const logins = request.access?.authenticator.methods ?? [];
+        const variant = `${origin} ${logins}`;
+        if (page?.variant !== variant) {
+          page = { ...pageEntity(renderReference(document(), origin, logins)), variant };
         }
         return entityResponse(request, page);
       },
