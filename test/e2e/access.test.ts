@@ -3,71 +3,22 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { get } from 'node:https';
-import { exportJWK } from 'jose';
-import { Provider } from 'oidc-provider';
 import { expect, onTestFinished, test } from 'vitest';
 import { parseConfig } from '../../lib/server/config/server-config.ts';
+import { startProvider } from '../support/identity-provider.ts';
 import { startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
-import { bearer, KEY, TOKEN_SETTINGS } from '../support/tokens.ts';
+import { bearer, TOKEN_SETTINGS } from '../support/tokens.ts';
 
 const SCOPE = 'varve.configure:*/orders varve.write:*/orders';
 
-async function startProvider() {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const issuer = `http://127.0.0.1:${server.address().port}`;
-  const provider = new Provider(issuer, {
-    jwks: { keys: [await exportJWK(KEY.privateKey)] },
-    clients: [
-      {
-        client_id: 'shop',
-        client_secret: 'secret',
-        grant_types: ['client_credentials'],
-        redirect_uris: [],
-        response_types: [],
-      },
-    ],
-    ttl: { ClientCredentials: 600 },
-    features: {
-      devInteractions: { enabled: false },
-      clientCredentials: { enabled: true },
-      resourceIndicators: {
-        defaultResource: () => 'urn:varve',
-        getResourceServerInfo: () => ({
-          scope: SCOPE,
-          audience: 'varve',
-          accessTokenFormat: 'jwt',
-        }),
-      },
-    },
-  });
-  server.on('request', provider.callback());
-  const stop = () => server.close().closeAllConnections();
-  onTestFinished(stop);
-  const token = async () => {
-    const response = await fetch(`${issuer}/token`, {
-      method: 'POST',
-      headers: { authorization: `Basic ${btoa('shop:secret')}` },
-      body: new URLSearchParams({ grant_type: 'client_credentials', scope: SCOPE }),
-    });
-    return (await response.json()).access_token;
-  };
-  return { issuer, token, stop };
-}
-
 test('A1 A9 A11: discovers a provider, accepts its tokens and outlasts it', async () => {
   using folder = temporaryFolder();
-  const provider = await startProvider();
+  const provider = await startProvider(SCOPE);
   const server = await startServerProcess({
     data: folder.path,
-    environment: {
-      VARVE_JWT_ISSUER: provider.issuer,
-      VARVE_JWT_AUDIENCE: 'varve',
-      VARVE_RESOURCE_SERVER_ID: 'varve',
-    },
+    environment: provider.settings,
   });
   onTestFinished(() => server.end());
   const [first, second] = [await provider.token(), await provider.token()];
