@@ -4,6 +4,7 @@ import { render, type VNode } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { optional } from '../reports/loading.ts';
 import { duration } from '../reports/units.ts';
+import { HiddenButtons, ScopeChanges, ScopesView } from './access/scopes.tsx';
 import { GroupView } from './groups/group.tsx';
 import { Overview } from './health/overview.tsx';
 import { GroupKeyView } from './keys/group-key.tsx';
@@ -157,7 +158,11 @@ function App(): VNode {
           <>
             <Tabs label="Main" links={sections()} current={href(path.slice(0, 1))} />
             <div class="row">
-              {data?.subject}
+              {data?.scopes && (
+                <a href="#/scopes" title="Your scopes">
+                  {data.subject || 'Your scopes'}
+                </a>
+              )}
               <button type="button" onClick={refresh}>
                 Refresh
               </button>
@@ -178,8 +183,10 @@ function App(): VNode {
             {(value) => (
               <Session.Provider value={value}>
                 {path.length === 0 && <PendingUpgrade about={value.about} />}
-                <Boundary key={resource}>
-                  <View path={path} />
+                {value.scopes && <ScopeChanges />}
+                <HiddenButtons path={path} />
+                <Boundary key={`${resource} ${value.scopes}`}>
+                  {path[0] === 'scopes' ? <ScopesView identity={value} /> : <View path={path} />}
                 </Boundary>
                 <OpenDialog />
               </Session.Provider>

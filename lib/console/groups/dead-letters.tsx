@@ -6,7 +6,7 @@ import { HIDDEN_NAME } from '../../reports/dead-letter-text.ts';
 import type { Finding } from '../../reports/diagnosis.ts';
 import { diagnoseRoute } from '../../reports/topology.ts';
 import { plural } from '../../reports/units.ts';
-import { href } from '../shared/location.ts';
+import { PageLink } from '../shared/access.tsx';
 import { cached, useFollow, usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 
@@ -15,7 +15,7 @@ interface Props {
   readonly info: GroupInfo;
 }
 
-function isDirect(exchange: unknown): boolean {
+export function isDirect(exchange: unknown): boolean {
   return exchange === '' || exchange === 'amq.default';
 }
 
@@ -41,7 +41,7 @@ export function DeadLetters({ source, info }: Props): VNode | null {
   if (isDirect(exchange) || typeof exchange !== 'string' || exchange === HIDDEN_NAME) return null;
   return (
     <p>
-      Dead letters go to the exchange <a href={href(['exchanges', exchange])}>{exchange}</a>.
+      Dead letters go to the exchange <PageLink path={['exchanges', exchange]} />.
     </p>
   );
 }
@@ -53,7 +53,7 @@ function InQueue({ source, info, queue }: Props & { readonly queue: string }): V
     2,
   );
   const { data: counts } = useFollow(() => client.queue(queue).errors(), [queue], depth);
-  const link = <a href={href(['queues', queue, 'messages'])}>{queue}</a>;
+  const link = <PageLink path={['queues', queue, 'messages']} />;
   if (counts === undefined) return <p>Dead letters go to {link}.</p>;
   const own = ownCount(counts, { source, info });
   return (

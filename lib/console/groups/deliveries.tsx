@@ -55,6 +55,12 @@ function initialStatus({ dead, ready }: GroupInfo): Delivery['status'] {
   return ready > 0 ? 'ready' : 'inflight';
 }
 
+function emptyText(status: Delivery['status'], { settings }: GroupInfo): string {
+  return status === 'dead' && typeof settings['dead_letter_exchange'] === 'string'
+    ? 'Dead messages leave this group. Those that a queue still holds are listed above.'
+    : `No messages are ${TITLES[status].toLowerCase()}.`;
+}
+
 export function Deliveries(described: DescribedGroup): VNode {
   const { group, info } = described;
   const { status: requested = '', at } = currentQuery();
@@ -94,7 +100,7 @@ export function Deliveries(described: DescribedGroup): VNode {
                   rows={items}
                   id={idOf}
                   selected={at}
-                  empty={`No messages are ${TITLES[status].toLowerCase()}.`}
+                  empty={emptyText(status, info)}
                   columns={[
                     [
                       'Offset',

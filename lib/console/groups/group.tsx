@@ -10,7 +10,7 @@ import { Delete } from '../editing/editor.tsx';
 import { CreateGroup, EditGroup, groupOf, type Parent } from '../editing/resources.tsx';
 import { Findings } from '../health/findings.tsx';
 import { forgetSamples } from '../health/history.ts';
-import { Kept } from '../queues/kept.tsx';
+import { OutsideGroup } from '../queues/outside.tsx';
 import { Action } from '../shared/action.tsx';
 import { ReasonInput } from '../shared/counted.tsx';
 import { position } from '../shared/format.ts';
@@ -110,9 +110,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
               }}
             />
             <DeadLetters source={source} info={info} />
-            {info.kept && (
-              <Kept source={source} kind="group" kept={group.kept} counts={info.kept} />
-            )}
+            <OutsideGroup parent={parent} info={info} />
             {info.top_keys && <TopKeys keys={info.top_keys} settings={info.settings} />}
             <Deliveries source={source} group={group} info={info} />
             <PushCard

@@ -1,4 +1,5 @@
 /** The samples behind the plots, and how long work has stood still. Both are observed by this tab. */
+import { events } from '../shared/session.ts';
 
 export interface Counts {
   /** Running totals, whose changes are the rates. */
@@ -29,6 +30,8 @@ const series = new Map<string, readonly Sample[]>(
 addEventListener('pagehide', () =>
   sessionStorage.setItem(STORAGE_KEY, JSON.stringify([...series].slice(-SAVED_SERIES_MAX))),
 );
+
+events.addEventListener('signout', () => series.clear());
 
 export function extended(before: readonly Sample[], counts: Counts, seconds: number): Sample[] {
   const last = before.at(-1);

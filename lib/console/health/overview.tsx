@@ -5,16 +5,15 @@ import { useContext, useEffect } from 'preact/hooks';
 import { severity, stateOf } from '../../reports/diagnosis.ts';
 import { diagnoseDisk, loadFullDisk } from '../../reports/full-disk.ts';
 import { count } from '../../reports/units.ts';
+import { FirstMessage } from '../access/first-message.tsx';
 import { Create } from '../editing/resources.tsx';
-import { Input } from '../shared/forms.tsx';
+import { NoneFound } from '../shared/access.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
-import { currentQuery, href, navigate } from '../shared/location.ts';
-import { Code } from '../shared/message.tsx';
+import { currentQuery, href } from '../shared/location.ts';
 import { PAGE_SIZE, Pager, Search } from '../shared/paging.tsx';
 import { Session, useConnected, usePoll } from '../shared/polling.ts';
-import { Publish } from '../shared/publish.tsx';
 import { Scope } from '../shared/scope.ts';
-import { BASE_URL, client, credentials, permits, refresh } from '../shared/session.ts';
+import { client, permits, refresh } from '../shared/session.ts';
 import { Advice, Findings } from './findings.tsx';
 import { MEASURE_NAMES, MEASURES, Plots, Trend } from './plots.tsx';
 import { loadSection, type Row, rank, type Section } from './resources.ts';
@@ -81,11 +80,14 @@ export function Overview({ only }: { only?: Kind }): VNode {
     },
     [prefix, after],
   );
+  const what = only ?? 'streams or queues';
   const empty =
     isStart && only !== 'queues' ? (
-      <FirstMessage />
+      <FirstMessage what={what} />
     ) : (
-      <p class="card empty">No {only ?? 'streams or queues'} found.</p>
+      <p class="card empty">
+        <NoneFound what={what} />
+      </p>
     );
   return (
     <>
@@ -141,6 +143,8 @@ function Attention({
   rows: readonly Row[];
   coverage: string | undefined;
 }): VNode {
+  if (!useConnected())
+    return <p class="notice warn">The service does not answer. What follows is out of date.</p>;
   const problems = rows
     .flatMap((row) => row.problems)
     .sort((a, b) => severity(b.findings) - severity(a.findings));
@@ -148,7 +152,9 @@ function Attention({
     return coverage ? (
       <p class="notice plain">No problem found: {coverage}</p>
     ) : (
-      <p class="notice good">Nothing is stuck.</p>
+      <p class="notice good">
+        Nothing is stuck{permits.sight === 'some' && ' among the names that you may see'}.
+      </p>
     );
   return (
     <Card title="Needs attention" tools={coverage && <span class="muted">{coverage}</span>}>
@@ -220,40 +226,6 @@ function Resources({ kind, rows, totals, next }: Section): VNode {
         ]}
       />
       <Pager path={[kind]} next={next} />
-    </Card>
-  );
-}
-
-function FirstMessage(): VNode {
-  const url = BASE_URL.replaceAll("'", '%27');
-  const login = credentials?.token ? ' -H "Authorization: Bearer $VARVE_TOKEN"' : ' -u NAME';
-  const header = credentials ? login : '';
-  return (
-    <Card title="Publish your first message">
-      <p>
-        There are no streams {credentials ? 'that you can read' : 'yet'}. Publishing creates one,
-        and it will appear here.
-      </p>
-      <div>
-        <Publish
-          isAllowed={permits.may('write') && permits.may('configure')}
-          send={async (message, { stream = '' }) => {
-            await client.stream(stream).publish(message, { create: true });
-            navigate(href(['streams', stream]));
-            return `Published to ${stream}.`;
-          }}
-        >
-          <Input label="Stream" name="stream" initial="hello" required />
-        </Publish>
-      </div>
-      <Code
-        title="With curl"
-        text={`curl '${url}/v1/streams/hello/messages?create=true'${header} -d 'a first message'`}
-      />
-      <Code
-        title="With the command line"
-        text={`varve publish hello --create 'a first message' --url '${url}'`}
-      />
     </Card>
   );
 }

@@ -5,6 +5,7 @@ import { groupOf, type Parent } from '../editing/resources.tsx';
 import { DeadAction } from '../groups/dead-action.tsx';
 import { Deliveries } from '../groups/deliveries.tsx';
 import { RetryNow } from '../groups/waiting.tsx';
+import { OutsideGroup } from '../queues/outside.tsx';
 import { Await } from '../shared/layout.tsx';
 import { Activity, useFollow, usePoll } from '../shared/polling.ts';
 import { activityOf } from '../streams/stream-status.ts';
@@ -51,6 +52,7 @@ export function GroupKeyView({ parent, name, messageKey: key }: Props): VNode {
         {(info) => (
           <Activity.Provider value={activityOf(info)}>
             <KeyState source={group} info={info} settings={info.settings} />
+            <OutsideGroup parent={parent} info={info} />
             <Await value={dead}>
               {(total) => (
                 <Deliveries source={source} group={group} info={{ ...info, dead: total }} />

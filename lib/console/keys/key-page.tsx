@@ -5,6 +5,7 @@ import type { ErrorCounts, Group, GroupInfo, QueueInfo } from '../../client/conn
 import { failingKeysText } from '../../reports/diagnosis.ts';
 import { plural } from '../../reports/units.ts';
 import { directQueueOf } from '../groups/dead-letters.tsx';
+import { PageLink } from '../shared/access.tsx';
 import { time } from '../shared/format.ts';
 import { Heading, Problem } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
@@ -55,7 +56,7 @@ export function KeyState({ source, info, settings }: StateProps): VNode {
       {queue !== undefined && (
         <p>
           See this key in the dead-letter queue{' '}
-          <a href={href(['queues', queue], { key })}>{queue}</a>.
+          <PageLink path={['queues', queue]} query={{ key }} />.
         </p>
       )}
     </>

@@ -5,6 +5,7 @@ import { planWaiting } from '../../reports/plans.ts';
 import { effectiveValues } from '../../reports/setting-text.ts';
 import { keyText } from '../../reports/units.ts';
 import { RetryNow, WaitingTypes } from '../groups/waiting.tsx';
+import { OutsideQueue } from '../queues/outside.tsx';
 import { PeekedMessages, usePeek } from '../queues/peek.tsx';
 import { activityOf, hasFailures } from '../queues/queue-status.ts';
 import { lastDeaths, mayReturn, RedriveLetters } from '../queues/redrive.tsx';
@@ -58,6 +59,7 @@ export function QueueKeyView({ name, messageKey }: Props): VNode {
               info={info}
               settings={effectiveValues(info.effective_settings)}
             />
+            <OutsideQueue info={info} />
             {hasFailures(info) && <WaitingTypes source={queue} />}
             <PeekedMessages info={info} loaded={peeked} />
           </Activity.Provider>

@@ -1,72 +1,51 @@
 /** The kept messages of a queue, group or exchange, on the page of that source (SPEC DL27). */
 import type { VNode } from 'preact';
 import type { KeptCount, KeptMessages } from '../../client/connect.ts';
-import { causeText } from '../../reports/diagnosis.ts';
-import { keptFailureOf } from '../../reports/kept.ts';
+import { keptTotal } from '../../reports/kept.ts';
 import { planKept } from '../../reports/plans.ts';
-import { count, keyText, plural } from '../../reports/units.ts';
+import { count, plural } from '../../reports/units.ts';
 import { Action } from '../shared/action.tsx';
 import { counted, selectorsOf } from '../shared/counted.tsx';
-import { time } from '../shared/format.ts';
 import { Input } from '../shared/forms.tsx';
-import { Await, Card, Table } from '../shared/layout.tsx';
-import { href } from '../shared/location.ts';
-import { usePoll } from '../shared/polling.ts';
+import { currentQuery } from '../shared/location.ts';
+import { useSelection } from '../shared/scope.ts';
 import { permits } from '../shared/session.ts';
+import { Letters, type SourceKind, useLetters } from './letters.tsx';
 import { redriveControls, redrivenText } from './redrive.tsx';
 
 interface Props {
-  readonly kind: 'queue' | 'group' | 'exchange';
+  readonly kind: SourceKind;
   /** The name of the queue, stream, super stream or exchange. */
   readonly source: string;
+  readonly group?: string;
   readonly kept: KeptMessages;
   /** From the source's description. */
   readonly counts: readonly KeptCount[];
 }
 
-const ROWS_MAX = 10;
-
-/** Reads the messages again only when their number changes. */
-export function Kept({ kind, source, kept, counts }: Props): VNode {
-  const loaded = usePoll(() => Array.fromAsync(kept.list({ limit: ROWS_MAX })), [counts], 0);
-  const rows = (messages: NonNullable<typeof loaded.data>) =>
-    messages.map((message) => ({ ...keptFailureOf(message, kind), key: message.key }));
+export function Kept({ kind, source, group, kept, counts }: Props): VNode {
+  const loaded = useLetters({ queues: counts.map(({ queue }) => queue), group }, counts);
+  // An action cannot select by text, and so would take more than a search shows.
+  const hasActions = loaded.data?.letters[0] && !currentQuery()['text'];
   return (
-    <Card
+    <Letters
       title="Kept messages"
-      tools={loaded.data?.[0] && <KeptActions kind={kind} source={source} kept={kept} />}
+      kind={kind}
+      loaded={loaded}
+      tools={hasActions && <KeptActions kind={kind} source={source} kept={kept} />}
     >
-      <p>
-        No destination took these messages, so they stay until you redrive or discard them.
-        {counts.map(({ queue, messages }) => (
-          <span key={queue}>
-            {' '}
-            <a href={href(['queues', queue, 'messages'])}>{queue}</a> has {count(messages)}
-            {kind === 'group' && ', of all groups'}.
-          </span>
-        ))}
-      </p>
-      <Await value={loaded}>
-        {(messages) => (
-          <Table
-            rows={rows(messages)}
-            id={(one) => `${one.source} ${one.offset} ${one.failed_at}`}
-            empty={`This ${kind} has none.`}
-            columns={[
-              ['Offset', ({ offset }) => `${offset}`, 'number'],
-              ['Kept', ({ failed_at: at }) => time(at), 'number'],
-              ['Key', ({ key }) => keyText(key ?? null)],
-              ['Cause', causeText],
-            ]}
-          />
-        )}
-      </Await>
-    </Card>
+      No destination took these messages, so they stay until you redrive or discard them.{' '}
+      {kind === 'group' ? `The groups of ${source} keep` : `This ${kind} keeps`}{' '}
+      {count(keptTotal(counts))} in all.
+    </Letters>
   );
 }
 
 function KeptActions({ kind, source, kept }: Omit<Props, 'counts'>): VNode {
-  const keyInput = <Input label="Only with this key" name="key" placeholder="Any key" />;
+  const fixed = useSelection();
+  const keyInput = fixed.key === undefined && (
+    <Input label="Only with this key" name="key" placeholder="Any key" />
+  );
   const noun = 'kept message';
   const mayTake = permits.may('read', source);
   return (
@@ -78,7 +57,7 @@ function KeptActions({ kind, source, kept }: Omit<Props, 'counts'>): VNode {
         isAllowed={mayTake && (permits.may('write') || permits.may('configure', source))}
         verb="moved"
         preview={async (values, signal) => {
-          const [selection, { to }] = [selectorsOf(values), values];
+          const [selection, { to }] = [{ ...selectorsOf(values), ...fixed }, values];
           return counted(await planKept(kept, selection, { signal }), {
             verb: 'redrive',
             noun,
@@ -110,7 +89,7 @@ function KeptActions({ kind, source, kept }: Omit<Props, 'counts'>): VNode {
         isAllowed={mayTake}
         verb="discarded"
         preview={async (values, signal) => {
-          const selection = selectorsOf(values);
+          const selection = { ...selectorsOf(values), ...fixed };
           return counted(await planKept(kept, selection, { signal }), {
             verb: 'discard',
             noun,

@@ -1,6 +1,7 @@
 /** The waiting messages of a queue, by page or by text. */
 
 import type { VNode } from 'preact';
+import { useRef } from 'preact/hooks';
 import type { DeliveredMessage, QueueInfo } from '../../client/connect.ts';
 import { count, plural } from '../../reports/units.ts';
 import { ErrorTypes } from '../groups/error-types.tsx';
@@ -30,7 +31,18 @@ function pageStart(): number {
   return Math.max(Math.trunc(Number(currentQuery()['after'])) || 0, 0);
 }
 
-/** Follows only the retries, because each peek postpones the queue's expiry (SPEC Q7). */
+/** A search reads too much to repeat it for every message, and each peek postpones the queue's expiry (SPEC Q7). */
+function useWatched(info: QueueInfo | undefined): unknown {
+  const { text, key, at } = currentQuery();
+  const { ready = 0, retrying = 0, published, effective_settings: settings } = info ?? {};
+  const isSparing = text || key || (settings?.['expires']?.value ?? null) !== null;
+  const watched = useRef<unknown>(undefined);
+  // An opened message stays, although a worker takes it.
+  if (!at || watched.current === undefined)
+    watched.current = isSparing ? [retrying, ready > 0] : [retrying, ready, published];
+  return watched.current;
+}
+
 export function usePeek(name: string, info: QueueInfo | undefined): Loaded<Peeked> {
   const { text = '', from = '' } = currentQuery();
   const selection = useSelection();
@@ -42,7 +54,8 @@ export function usePeek(name: string, info: QueueInfo | undefined): Loaded<Peeke
         max,
         signal,
         mode: 'peek',
-        ...(from && { fromOffset: Number(from) }),
+        // Only the order of offsets includes the retries that are not due.
+        ...((from || text) && { fromOffset: Number(from) }),
       });
       return {
         seen: all.length,
@@ -51,27 +64,35 @@ export function usePeek(name: string, info: QueueInfo | undefined): Loaded<Peeke
       };
     },
     [max, text, from],
-    info?.retrying ?? 0,
+    useWatched(info),
+  );
+}
+
+/** Covers the queue's waiting, delayed and dead messages. */
+export function QueueSearch({ name }: { name: string }): VNode {
+  const { text = '', from = '' } = currentQuery();
+  const search = ({ key, ...values }: Values): void =>
+    navigate(key ? href(['queues', name], { key }) : href(['queues', name, 'messages'], values));
+  return (
+    <Form style="row" submit={search}>
+      <Input label="Text in key, headers or body" name="text" initial={text} />
+      <Input label="Exact key" name="key" />
+      <Input label="From offset" name="from" initial={from} placeholder="Delivery order" />
+      <button type="submit">Search</button>
+    </Form>
   );
 }
 
 export function Peek({ info }: { info: QueueInfo }): VNode {
-  const { text = '', from = '' } = currentQuery();
-  const search = ({ key, ...values }: Values): void =>
-    navigate(
-      key ? href(['queues', info.name], { key }) : withQuery({ ...values, after: '', at: '' }),
-    );
-  return (
-    <>
-      <Form style="row" submit={search}>
-        <Input label="Text in key, headers or body" name="text" initial={text} />
-        <Input label="Exact key" name="key" />
-        <Input label="From offset" name="from" initial={from} placeholder="Delivery order" />
-        <button type="submit">Search</button>
-      </Form>
-      <PeekedMessages info={info} loaded={usePeek(info.name, info)} />
-    </>
-  );
+  return <PeekedMessages info={info} loaded={usePeek(info.name, info)} />;
+}
+
+function emptyText({ retrying, unacknowledged }: QueueInfo): string {
+  const { text, key, from } = currentQuery();
+  const leased =
+    unacknowledged > 0 ? ` The ${count(unacknowledged)} in flight are not listed.` : '';
+  if (text) return `No waiting messages contain this text.${leased}`;
+  return `No messages are ${retrying > 0 && !key && !from ? 'due' : 'waiting'}.${leased}`;
 }
 
 export function PeekedMessages({
@@ -82,7 +103,7 @@ export function PeekedMessages({
   loaded: Loaded<Peeked>;
 }): VNode {
   const { name } = info;
-  const { text = '', at } = currentQuery();
+  const { at } = currentQuery();
   const start = pageStart();
   const end = start + PAGE_SIZE;
   const found = loaded.data?.found ?? [];
@@ -109,10 +130,7 @@ export function PeekedMessages({
           <Await value={loaded}>
             {(peeked) => (
               <>
-                <MessageTable
-                  messages={found.slice(start, end)}
-                  empty={text ? 'No messages contain this text.' : 'No messages are waiting.'}
-                />
+                <MessageTable messages={found.slice(start, end)} empty={emptyText(info)} />
                 {found.length <= end && <Rest info={info} peeked={peeked} />}
                 <Pager next={found.length > end ? `${end}` : undefined} />
               </>
@@ -146,11 +164,11 @@ function Rest({
   info: QueueInfo;
   peeked: Peeked;
 }): VNode | null {
-  const { from = '' } = currentQuery();
+  const { from = '', text } = currentQuery();
   const isOfKey = useSelection().key !== undefined;
   const hasMore = isOfKey ? seen === PEEK_MAX : (seen > 0 || !from) && seen < ready;
   if (!hasMore) return null;
-  const isInOrder = isOfKey || (type !== 'priority' && retrying === 0);
+  const isInOrder = isOfKey || text || (type !== 'priority' && retrying === 0);
   return (
     <p class="muted">
       This covers {from ? '' : 'the first '}
@@ -163,9 +181,17 @@ function Rest({
   );
 }
 
-function MessageActions({ name, message }: { name: string; message: DeliveredMessage }): VNode {
-  const { offset } = message;
-  const offsets = [offset];
+/** `number` is the offset that the page shows. */
+export function MessageActions({
+  name,
+  message,
+  number = message.offset,
+}: {
+  name: string;
+  message: DeliveredMessage;
+  number?: number;
+}): VNode {
+  const offsets = [message.offset];
   const discard = async () =>
     `Discarded ${plural(await client.queue(name).discard({ offsets }), 'message')}.`;
   return (
@@ -173,7 +199,7 @@ function MessageActions({ name, message }: { name: string; message: DeliveredMes
       <RedriveLetters
         name={name}
         label="Redrive message"
-        title={`Redrive message ${offset}?`}
+        title={`Redrive message ${number}?`}
         hasDestination={mayReturn([message])}
         only={{ offsets }}
       >
@@ -181,7 +207,7 @@ function MessageActions({ name, message }: { name: string; message: DeliveredMes
       </RedriveLetters>
       <Action
         label="Discard message"
-        title={`Discard message ${offset}?`}
+        title={`Discard message ${number}?`}
         isAllowed={permits.may('read', name)}
         tone="danger"
         run={discard}

@@ -3,7 +3,7 @@
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
 import { mqttRoleOf } from '../../reports/diagnosis.ts';
-import { keptTotal } from '../../reports/kept.ts';
+import { isKeepingQueue, keptTotal, loadKeptOwner } from '../../reports/kept.ts';
 import { effectiveValues, queueRetriesText } from '../../reports/setting-text.ts';
 import { bytes, count, duration } from '../../reports/units.ts';
 import { Edit } from '../editing/resources.tsx';
@@ -12,6 +12,7 @@ import { TopKeys } from '../groups/top-keys.tsx';
 import { RetryNow, WaitingTypes } from '../groups/waiting.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
+import { PageLink } from '../shared/access.tsx';
 import { ReasonInput } from '../shared/counted.tsx';
 import { DelayedSummary } from '../shared/delayed-look.tsx';
 import { PublishTo, Removal } from '../shared/destination-actions.tsx';
@@ -21,8 +22,8 @@ import { currentQuery, href } from '../shared/location.ts';
 import { Activity, useFollow, usePoll } from '../shared/polling.ts';
 import { client, permits } from '../shared/session.ts';
 import { EffectiveSettings } from '../shared/settings.tsx';
-import { Kept } from './kept.tsx';
-import { Peek } from './peek.tsx';
+import { OutsideQueue } from './outside.tsx';
+import { Peek, QueueSearch } from './peek.tsx';
 import { activityOf, hasFailures, loadQueue, type QueueStatus } from './queue-status.ts';
 import { RedriveLetters } from './redrive.tsx';
 
@@ -61,10 +62,13 @@ export function QueueView({
                 Retained: bytes(info.retained_bytes),
               }}
             />
-            <DelayedSummary kind="queue" name={name} />
-            {info.kept && (
-              <Kept source={name} kind="queue" kept={client.queue(name).kept} counts={info.kept} />
+            {isKeepingQueue(name) ? (
+              <KeptFor name={name} />
+            ) : (
+              <DelayedSummary kind="queue" name={name} />
             )}
+            <QueueSearch name={name} />
+            <OutsideQueue info={info} />
             {hasFailures(info) && <WaitingTypes source={client.queue(name)} />}
             <Tabs
               label="Queue"
@@ -109,6 +113,18 @@ export function QueueView({
   );
 }
 
+/** Leads from a keeping queue to its source. */
+function KeptFor({ name }: { name: string }): VNode | null {
+  const { data: owner } = usePoll(() => loadKeptOwner(client, name), [name], 0);
+  if (owner === undefined) return null;
+  return (
+    <p>
+      This queue holds the kept messages of the {owner.kind}{' '}
+      <PageLink path={[`${owner.kind}s`, owner.name]} />.
+    </p>
+  );
+}
+
 function initialTab({ isDeadLetterQueue, info }: QueueStatus): string {
   return isDeadLetterQueue && info.ready > 0 ? 'messages' : 'status';
 }
@@ -140,7 +156,9 @@ function Actions({ info, findings, isDeadLetterQueue }: QueueStatus): VNode {
       {info.ready > 0 && type !== 'mqtt' && (isDeadLetterQueue || hasLetters) && (
         <Redrive name={name} isMain={isDeadLetterQueue && !isFailing} />
       )}
-      <PublishTo kind="queue" name={name} type={type} isMain={!isFailing && !isDeadLetterQueue} />
+      {!isKeepingQueue(name) && (
+        <PublishTo kind="queue" name={name} type={type} isMain={!isFailing && !isDeadLetterQueue} />
+      )}
     </>
   );
 }

@@ -7,6 +7,7 @@ import { asFields } from '../../wire/fields.ts';
 import { Delete, Editor } from '../editing/editor.tsx';
 import { Create } from '../editing/resources.tsx';
 import { Kept } from '../queues/kept.tsx';
+import { NoneFound, PageLink } from '../shared/access.tsx';
 import { Action } from '../shared/action.tsx';
 import { exactBindings } from '../shared/exact.ts';
 import { time } from '../shared/format.ts';
@@ -39,7 +40,11 @@ export function Exchanges(): VNode {
               <Table
                 rows={items}
                 id={({ name }) => name}
-                empty="No exchanges found. An exchange routes messages by key or headers."
+                empty={
+                  <NoneFound what="exchanges">
+                    An exchange routes messages by key or headers.
+                  </NoneFound>
+                }
                 columns={[
                   ['Name', ({ name }) => <a href={href(['exchanges', name])}>{name}</a>],
                   [
@@ -52,7 +57,13 @@ export function Exchanges(): VNode {
                       </>
                     ),
                   ],
-                  ['Alternate exchange', (info) => alternateOf(info) ?? '–'],
+                  [
+                    'Alternate exchange',
+                    (info) => {
+                      const name = alternateOf(info);
+                      return name ? <PageLink path={['exchanges', name]} /> : '–';
+                    },
+                  ],
                 ]}
               />
               <Pager next={next} />
@@ -186,7 +197,7 @@ function Bindings({ exchange, source }: { exchange: Exchange; source: string }):
                     destination === MQTT.stream ? (
                       MQTT.label
                     ) : (
-                      <a href={href([`${destination_type}s`, destination])}>{destination}</a>
+                      <PageLink path={[`${destination_type}s`, destination]} />
                     ),
                 ],
                 ['Type', ({ destination_type }) => destination_type],

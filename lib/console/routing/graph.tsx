@@ -1,11 +1,12 @@
 /** Draws the routes from exchanges to their destinations. It is a nested list, so it also works without sight or a mouse. */
+
 import type { VNode } from 'preact';
 import type { Binding, ExchangeInfo } from '../../client/connect.ts';
 import { optional } from '../../reports/loading.ts';
+import { maySee, NoneFound, PageLink } from '../shared/access.tsx';
 import { exactBindings } from '../shared/exact.ts';
 import { valueText } from '../shared/format.ts';
 import { Await, Card, Scroll } from '../shared/layout.tsx';
-import { href } from '../shared/location.ts';
 import { PAGE_SIZE } from '../shared/paging.tsx';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
@@ -34,6 +35,7 @@ export function alternateOf({ effective_settings }: ExchangeInfo): string | unde
 /** Expands each exchange once, which also ends cycles. */
 async function expand(name: string, seen: Set<string>, signal: AbortSignal): Promise<GraphNode> {
   const node = { kind: 'exchange', name };
+  if (!maySee(name)) return { ...node, note: 'exchange that you may not see' };
   if (seen.has(name) || seen.size >= EXCHANGES_MAX)
     return { ...node, note: 'exchange, open for its routes' };
   seen.add(name);
@@ -45,7 +47,7 @@ async function expand(name: string, seen: Set<string>, signal: AbortSignal): Pro
       Array.fromAsync(exactBindings(name, { limit: PAGE_SIZE + 1 })),
     ]),
   );
-  if (found === undefined) return { ...node, note: 'missing or not readable' };
+  if (found === undefined) return { ...node, note: 'missing' };
   const [info, bindings] = found;
   const type = info.delayed_type ?? info.type;
   const edges = [];
@@ -83,7 +85,9 @@ export function Graph({ exchanges }: { exchanges: readonly string[] }): VNode {
       <Await value={loaded}>
         {(roots) =>
           roots.length === 0 ? (
-            <p class="empty">There are no bindings to draw.</p>
+            <p class="empty">
+              <NoneFound what="bindings" />
+            </p>
           ) : (
             <Scroll>
               <div class="graph">
@@ -105,9 +109,9 @@ function Branch({ kind, name, note = kind, edges = [] }: GraphNode): VNode {
       {name === MQTT.stream ? (
         <strong class={`node ${kind}`}>{MQTT.label}</strong>
       ) : (
-        <a class={`node ${kind}`} href={href([`${kind}s`, name])}>
+        <PageLink style={`node ${kind}`} path={[`${kind}s`, name]}>
           <strong>{name}</strong> <span class="muted">{note}</span>
-        </a>
+        </PageLink>
       )}
       {edges.length > 0 && (
         <ul>

@@ -1,4 +1,5 @@
 /** Reminders and recurring jobs, with their coming times and last outcomes. */
+
 import type { VNode } from 'preact';
 import type { ScheduleDescription, ScheduleEntry } from '../../client/connect.ts';
 import { optional } from '../../reports/loading.ts';
@@ -12,6 +13,7 @@ import {
   saveSchedule,
   scheduleTexts,
 } from '../editing/schedule-edit.ts';
+import { NoneFound } from '../shared/access.tsx';
 import { Action } from '../shared/action.tsx';
 import { exactBody } from '../shared/exact.ts';
 import { parseJson, time } from '../shared/format.ts';
@@ -49,7 +51,11 @@ export function Schedules(): VNode {
               rows={items}
               id={({ name }) => name}
               selected={at}
-              empty="No schedules found. A schedule publishes a message at a set time, or repeatedly."
+              empty={
+                <NoneFound what="schedules">
+                  A schedule publishes a message at a set time, or repeatedly.
+                </NoneFound>
+              }
               columns={[
                 ['Name', ({ name }) => <a href={withQuery({ at: name })}>{name}</a>],
                 [

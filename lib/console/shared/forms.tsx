@@ -18,7 +18,8 @@ const Failure = createContext<Failed>({});
 
 function inputOf(form: HTMLFormElement, error: unknown): HTMLInputElement | undefined {
   const { code, details } = asFields(error);
-  const inputs = [...form.querySelectorAll<HTMLInputElement>('input, select')];
+  // Only these have a place for the error.
+  const inputs = [...form.querySelectorAll<HTMLInputElement>('[aria-describedby]')];
   const named = String(asFields(details)['field']).replace(/\[.*/, '');
   const field = named === 'delivery_limit' ? 'max_attempts' : named;
   const byCode = /^(?:invalid_name|name_taken)$/.test(String(code))

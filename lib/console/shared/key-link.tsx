@@ -8,6 +8,10 @@ import { Scope } from './scope.ts';
 
 const SHOWN_CHARS_MAX = 200;
 
+function shortened(key: string): string {
+  return key.length > SHOWN_CHARS_MAX ? `${key.slice(0, SHOWN_CHARS_MAX)}…` : key;
+}
+
 export function historyLink(stream: string, key: string): string {
   return href(['streams', stream], { from: 'first', filter: keyFilter(key) });
 }
@@ -16,7 +20,7 @@ export function historyLink(stream: string, key: string): string {
 export function KeyLink({
   stream,
   value,
-  text = value?.slice(0, SHOWN_CHARS_MAX) ?? '–',
+  text = shortened(value ?? '–'),
 }: {
   stream?: string | undefined;
   value: string | null | undefined;
@@ -25,8 +29,17 @@ export function KeyLink({
   const { path } = useContext(Scope);
   // A browser would hide outer spaces, so such a key is quoted.
   if (value && path)
-    return <a href={href(path, { key: value })}>{text === text.trim() ? text : keyText(text)}</a>;
-  if (value && stream !== undefined) return <a href={historyLink(stream, value)}>{text}</a>;
+    return (
+      <a href={href(path, { key: value })} title={value}>
+        {text === text.trim() ? text : keyText(text)}
+      </a>
+    );
+  if (value && stream !== undefined)
+    return (
+      <a href={historyLink(stream, value)} title={value}>
+        {text}
+      </a>
+    );
   return <span>{text}</span>;
 }
 

@@ -4,6 +4,7 @@ import { type ComponentChildren as Children, isValidElement, type VNode } from '
 import { useEffect, useRef } from 'preact/hooks';
 import { withoutHttpAdvice } from '../../reports/loading.ts';
 import { asFields } from '../../wire/fields.ts';
+import { ScopesLink } from './access.tsx';
 import { valueText } from './format.ts';
 import type { Loaded } from './polling.ts';
 
@@ -77,6 +78,12 @@ export function Await<Data>({
   value: Loaded<Data>;
   children: (data: Data) => Children;
 }): VNode {
+  if (asFields(error)['code'] === 'forbidden')
+    return (
+      <p role="alert" class="notice warn">
+        You may not see this: {withoutHttpAdvice(error)}. <ScopesLink />
+      </p>
+    );
   return (
     <>
       <Problem error={error} />

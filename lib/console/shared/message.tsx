@@ -50,7 +50,7 @@ function highlighted(text: string): (VNode | string)[] {
 }
 
 /** Ignores case. Searches the key, the headers and the whole body, as written and with JSON escapes decoded. */
-export function contains(message: Message, text: string): boolean {
+export function contains(message: Omit<Message, 'offset'>, text: string): boolean {
   const parts = [message.key ?? '', message.headersText, decode(message, message.body, false)];
   const wanted = text.toLowerCase();
   const matches = (part: string): boolean => part.toLowerCase().includes(wanted);

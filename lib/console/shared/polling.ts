@@ -117,8 +117,13 @@ events.addEventListener('change', () => cache.clear());
 
 /** For facts that rarely change. An action or a refresh loads them again. */
 export function cached<Value>(key: string, load: () => Promise<Value>): Promise<Value> {
+  // The oldest entries come first.
+  for (const [old, { until }] of cache) {
+    if (until > Date.now()) break;
+    cache.delete(old);
+  }
   const found = cache.get(key);
-  if (found && found.until > Date.now()) return found.value as Promise<Value>;
+  if (found) return found.value as Promise<Value>;
   const value = load();
   cache.set(key, { value, until: Date.now() + CACHE_MS });
   value.catch(() => cache.delete(key));

@@ -1,11 +1,12 @@
 /** The settings in effect on a resource, and where each comes from. */
+
 import type { ComponentChildren, VNode } from 'preact';
 import type { StreamInfo } from '../../client/connect.ts';
 import { shownEffectiveSettings, shownSettings } from '../../reports/setting-text.ts';
 import { bytes, plural } from '../../reports/units.ts';
+import { PageLink } from './access.tsx';
 import { valueText } from './format.ts';
 import { Badge, Card, Fields, Table } from './layout.tsx';
-import { href } from './location.ts';
 
 export function EffectiveSettings({
   settings,
@@ -102,8 +103,17 @@ export function Retries({ text }: { text: string | undefined }): VNode | null {
 
 function Source({ source }: { source: string }): VNode {
   const [, kind, prefix] = /^(policy|operator):(.*)$/s.exec(source) ?? [];
-  if (kind === 'policy') return <a href={href(['policies'], { prefix })}>Policy {prefix}</a>;
+  if (kind === 'policy')
+    return (
+      <PageLink path={['policies']} query={{ prefix }}>
+        Policy {prefix}
+      </PageLink>
+    );
   if (kind === 'operator')
-    return <a href={href(['policies', kind], { prefix })}>Operator policy {prefix}</a>;
+    return (
+      <PageLink path={['policies', kind]} query={{ prefix }}>
+        Operator policy {prefix}
+      </PageLink>
+    );
   return source === 'argument' ? <Badge tone="good">declared</Badge> : <Badge>{source}</Badge>;
 }

@@ -4,7 +4,7 @@ import { useContext, useEffect, useState } from 'preact/hooks';
 import type { Gap, Message, StreamInfo } from '../../client/connect.ts';
 import { count } from '../../reports/units.ts';
 import { headerPairs, parseFilter, position, time } from '../shared/format.ts';
-import { Form, Input } from '../shared/forms.tsx';
+import { Form, Input, type Values } from '../shared/forms.tsx';
 import { KeyLink } from '../shared/key-link.tsx';
 import { Await, Badge, Card, Problem, Table } from '../shared/layout.tsx';
 import { currentQuery, navigate, withQuery } from '../shared/location.ts';
@@ -28,17 +28,19 @@ const FILTER_NOTE = 'A filter matches the key or headers; to find part of a body
 const RENDER_EVERY_MS = 250;
 
 export function Messages({ info }: { info: StreamInfo }): VNode {
-  const { from, before, filter = '', text = '', at } = currentQuery();
+  const { from, before, filter = '', text = '', at, partition } = currentQuery();
+  const search = (values: Values): void => {
+    // In a super stream, a key decides the partition.
+    const hasKey = partition && parseFilter(values['filter'] ?? '').key !== undefined;
+    navigate(withQuery({ ...values, before: '', at: '', ...(hasKey && { partition: '' }) }));
+  };
   // On a phone, the form would push the messages off the screen.
   const [isWide] = useState(() => matchMedia('(min-width: 601px)').matches);
   return (
     <>
       <details open={isWide || Boolean(from || filter || text)}>
         <summary>Find messages</summary>
-        <Form
-          style="row"
-          submit={(values) => navigate(withQuery({ ...values, before: '', at: '' }))}
-        >
+        <Form style="row" submit={search}>
           <Input
             label="Jump to offset or time"
             name="from"
@@ -98,7 +100,13 @@ function useTail(
       setState({ data: latest.toReversed() });
     };
     const follow = async () => {
-      const client = clientWith((text) => setWarnings((all) => [...new Set(all).add(text)]));
+      const warn = (text: string) => setWarnings((all) => [...new Set(all).add(text)]);
+      const client = clientWith(warn, undefined, {
+        // The client would retry on its own, while the tail still said "live".
+        onRetry({ error }) {
+          throw error;
+        },
+      });
       const from = filter ? -FILTER_WINDOW : -ROWS;
       for await (const message of client.follow({
         stream,

@@ -6,6 +6,7 @@ import { bytes, count } from '../../reports/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { Create, Edit } from '../editing/resources.tsx';
 import { GroupTable, StoppedGroups } from '../groups/group.tsx';
+import { NoneFound, PageLink } from '../shared/access.tsx';
 import { parseFilter, time } from '../shared/format.ts';
 import { Await, Card, Fields, Heading, Table, Tabs } from '../shared/layout.tsx';
 import { currentQuery, href, navigate, withQuery } from '../shared/location.ts';
@@ -33,7 +34,11 @@ export function SuperStreams(): VNode {
             <Table
               rows={items}
               id={({ name }) => name}
-              empty="No super streams found. A super stream spreads messages over partitions by key."
+              empty={
+                <NoneFound what="super streams">
+                  A super stream spreads messages over partitions by key.
+                </NoneFound>
+              }
               columns={[
                 ['Name', ({ name }) => <a href={href(['super-streams', name])}>{name}</a>],
                 ['Partitions', ({ partition_count }) => partition_count, 'number'],
@@ -140,7 +145,7 @@ function Partitions({
         rows={info.partitions}
         id={({ partition }) => partition}
         columns={[
-          ['Stream', ({ stream }) => <a href={href(['streams', stream])}>{stream}</a>],
+          ['Stream', ({ stream }) => <PageLink path={['streams', stream]} />],
           ['Messages', (one) => count(one.next - one.first), 'number'],
           ['Size', ({ stream }) => bytes(sizes.get(stream)), 'number'],
           ['Next offset', (one) => count(one.next), 'number'],

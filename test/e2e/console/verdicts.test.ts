@@ -65,9 +65,13 @@ test('MO11 MO14: the tail outlasts a restart, and names a file that has gone', a
   await first.close();
   await textOf(tail).toContain('disconnected');
   await textOf(page.locator('main')).toContain('What follows is out of date.');
+  // Longer than the client takes to warn that it is still retrying.
+  for (let poll = 0; poll < 7; poll++)
+    await page.waitForEvent('requestfailed', (one) => /\/messages|follow/.test(one.url()));
   await using second = await startServer(again);
   await stream.publish({ text: 'after' });
   await textOf(tail).toMatch(/live.*after/s);
+  expect(await tail.innerText()).not.toContain('still retrying');
 
   await expect
     .poll(() => readdirSync(join(folder.path, 'segments'), { recursive: true }).join())
