@@ -180,6 +180,6 @@ test('CF4: the question before a deletion names letters, bindings and schedules'
   const { err } = await confirm('queues delete failed', async () => {});
 
   expect(err).toContain(
-    'It has 2 messages. It holds 2 dead letters, of q. It loses 1 binding, from events. 1 schedule will have no destination: daily.',
+    'It has 2 messages. It holds 2 dead letters, of q. It loses 1 binding, from events. It receives the dead letters of q. 1 schedule will have no destination: daily.',
   );
 });

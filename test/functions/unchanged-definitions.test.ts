@@ -375,7 +375,7 @@ test.for(['policies', 'operator_policies'])(
 
     expect(await outcome(of('^[ab]', { max_length: 50, expires: '1D' }))).toEqual([
       '^[ab]',
-      { max_length: 50, expires: '2D' },
+      { 'max-length': 50, expires: '2D' },
     ]);
     expect(await outcome(of('^a', definition))).toEqual(['^a', definition]);
     expect(await outcome(of('.', definition))).toEqual(['^[ab]', definition]);

@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { withPolicyKeys } from '../../lib/core/policies/policy-keys.ts';
 import { createAwsStore } from '../../lib/stores/aws/aws-store.ts';
 import { createAwsContext } from '../../lib/stores/aws/create-context.ts';
 import { createAwsAudit } from '../../lib/stores/aws/maintenance/audit-store.ts';
@@ -39,11 +40,12 @@ const FIXTURES = readdirSync(new URL('fixtures', import.meta.url))
   .map((file) => file.replace('.json.gz', ''))
   .map((name) => ({ name, ...readFixture(fixturePath(name)) }));
 
-/** Descriptions no longer have this setting. */
+/** Descriptions no longer have `retain_retries`, or a policy's keys with underscores. */
 function withoutRetired(response) {
-  const text = JSON.stringify(response, (key, value) =>
-    key === 'retain_retries' ? undefined : value,
-  );
+  const text = JSON.stringify(response, (key, value) => {
+    if (key === 'definition') return withPolicyKeys(value);
+    return key === 'retain_retries' ? undefined : value;
+  });
   return JSON.parse(text);
 }
 

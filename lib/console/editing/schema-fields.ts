@@ -62,7 +62,7 @@ export function operationFields(document: object, operation: string): Field[] {
   return fieldsOf(schema);
 }
 
-function fieldsOf({ properties = {}, required = [] }: Schema, prefix = ''): Field[] {
+export function fieldsOf({ properties = {}, required = [] }: Schema, prefix = ''): Field[] {
   return Object.entries(properties).flatMap(([key, schema]) => {
     const forms = variants(schema);
     const [first = {}] = forms;

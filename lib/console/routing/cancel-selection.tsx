@@ -25,7 +25,10 @@ export function CancelSelection({ selection, times, disabled }: Props): VNode | 
     const look = await client.delayed.look(bounded);
     if (look.complete && look.count === 0) return nothingToDo('No delayed message is selected.');
     return {
-      extent: { delayed: look.count },
+      async recount() {
+        const now = await client.delayed.look(bounded);
+        return look.complete && now.count > look.count ? 'the selection has grown' : undefined;
+      },
       content: (
         <p>
           This permanently deletes the selected messages on every page ({delayedFigure(look)}), and

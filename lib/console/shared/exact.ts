@@ -5,16 +5,16 @@ import { clientWith } from './session.ts';
 
 /** The body of the last response. A number that would be rounded is raw JSON. */
 export async function exactBody<Body>(request: (own: Client) => Promise<unknown>): Promise<Body> {
-  let latest = new Response();
+  let latest = '';
   await request(
     clientWith(
       () => {},
-      (response) => {
-        latest = response.clone();
+      async (response) => {
+        latest = await response.clone().text();
       },
     ),
   );
-  return parseJson('The response', await latest.text());
+  return parseJson('The response', latest);
 }
 
 /** For a `limit` that fits one page. */

@@ -89,7 +89,7 @@ export async function declared<Result>(
 /** For requests whose warnings do not belong to an action. */
 export function clientWith(
   onWarning: (message: string) => void,
-  onResponse?: (response: Response) => void,
+  onResponse?: (response: Response) => unknown,
   options: Pick<ConnectOptions, 'onRetry'> = {},
 ): Client {
   return connect({
@@ -111,7 +111,7 @@ export function clientWith(
       responses++;
       // A proxy answers for a service that is down.
       setConnected(response.headers.has('x-request-id'));
-      onResponse?.(response);
+      await onResponse?.(response);
       if (response.status === 401) events.dispatchEvent(new Event('unauthenticated'));
       if (response.status === 403) void recheckScopes();
       return response;

@@ -198,8 +198,8 @@ export function* policyDifferences(definitions: Definitions): Generator<void, Un
   const { broker, queues, streams, exchanges } = definitions;
   // Turning the delivery limit off differs from not setting it.
   const policies = definitions.policies.map((one) =>
-    one.definition['delivery_limit'] === null
-      ? { ...one, definition: { ...one.definition, delivery_limit: Number.MAX_SAFE_INTEGER } }
+    one.definition['delivery-limit'] === null
+      ? { ...one, definition: { ...one.definition, 'delivery-limit': Number.MAX_SAFE_INTEGER } }
       : one,
   );
   const found: Unsupported[] = [];

@@ -93,7 +93,7 @@ describe.each(STORES)('length limits, in %s', (store) => {
       ],
     };
     expect(await warnedByImport(api, document)).toEqual([
-      `${SMALL} policies.p.definition.max_length_bytes`,
+      `${SMALL} policies.p.definition.max-length-bytes`,
       `${SMALL} super_streams[0].max_length`,
     ]);
   });
