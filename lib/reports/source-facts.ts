@@ -17,8 +17,12 @@ import {
   queuesOnRoute,
 } from './topology.ts';
 
-/** Shares one result among the sources that need it. The caller decides how long it stays valid. */
-export type Memo = <Value>(key: string, load: () => Promise<Value>) => Promise<Value>;
+/** Shares one result among the sources that need it. The caller decides how long it stays valid, which is briefly for `counts`. */
+export type Memo = <Value>(
+  key: string,
+  load: () => Promise<Value>,
+  kind?: 'counts',
+) => Promise<Value>;
 
 /** A source's part of the letters in a queue. */
 type Share = (counts: ErrorCounts) => Omit<Letters, 'queue'>;
@@ -80,7 +84,7 @@ export class FactLoader {
 
   async #describe(name: string): Promise<QueueInfo | undefined> {
     const load = () => readable(this.#client.queue(name).describe());
-    return this.#listed.get(name) ?? (await this.#memo(`queue ${name}`, load));
+    return this.#listed.get(name) ?? (await this.#memo(`queue ${name}`, load, 'counts'));
   }
 
   async #checkRoute(route: DeadLetterRoute | undefined): Promise<Finding[]> {

@@ -1,72 +1,55 @@
-/** The link from a group to its dead-letter queue, with the number of its dead letters there. */
+/** The link from a queue or group to its dead-letter queue, with the number of its dead letters there. */
 
 import type { VNode } from 'preact';
-import type { ErrorCounts, GroupInfo } from '../../client/connect.ts';
 import { HIDDEN_NAME } from '../../reports/dead-letter-text.ts';
-import type { Finding } from '../../reports/diagnosis.ts';
-import { diagnoseRoute } from '../../reports/topology.ts';
+import type { Letters } from '../../reports/source-state.ts';
+import { deadLetterRouteOf, isDirect } from '../../reports/topology.ts';
 import { plural } from '../../reports/units.ts';
 import { PageLink } from '../shared/access.tsx';
-import { cached, useFollow, usePoll } from '../shared/polling.ts';
-import { client } from '../shared/session.ts';
 
 interface Props {
-  readonly source: string;
-  readonly info: GroupInfo;
-}
-
-export function isDirect(exchange: unknown): boolean {
-  return exchange === '' || exchange === 'amq.default';
+  readonly kind: 'queue' | 'group';
+  /** Those in effect, under their stored names. */
+  readonly settings: Readonly<Record<string, unknown>>;
+  readonly counted: readonly Letters[];
 }
 
 /** The dead-letter queue, if the settings name one that the user may know of. */
-export function directQueueOf(settings: Readonly<Record<string, unknown>>): string | undefined {
-  const { dead_letter_exchange: exchange, dead_letter_routing_key: queue } = settings;
-  return isDirect(exchange) && typeof queue === 'string' && queue !== HIDDEN_NAME
-    ? queue
-    : undefined;
+export function directQueueOf(settings: Props['settings']): string | undefined {
+  const route = deadLetterRouteOf(settings);
+  return route && isDirect(route) && route.key !== HIDDEN_NAME ? route.key : undefined;
 }
 
-export function routeFindings(settings: Readonly<Record<string, unknown>>): Promise<Finding[]> {
-  const { dead_letter_exchange: exchange, dead_letter_routing_key: key } = settings;
-  return cached(`route ${JSON.stringify([exchange, key])}`, () =>
-    diagnoseRoute(client, exchange, key),
+export function DeadLetters({ kind, settings, counted }: Props): VNode {
+  return (
+    <>
+      {counted.length === 0 && <Route settings={settings} />}
+      {counted.map(({ queue, messages, isPartial }) => (
+        <p key={queue} class="notice warn">
+          The dead-letter queue <PageLink path={['queues', queue, 'messages']} />{' '}
+          {messages === 0
+            ? 'may have dead letters'
+            : `has ${isPartial ? 'at least ' : ''}${plural(messages, 'dead letter')}`}{' '}
+          of this {kind}.
+        </p>
+      ))}
+    </>
   );
 }
 
-export function DeadLetters({ source, info }: Props): VNode | null {
-  const { dead_letter_exchange: exchange } = info.settings;
-  const queue = directQueueOf(info.settings);
-  if (queue !== undefined) return <InQueue source={source} info={info} queue={queue} />;
-  if (isDirect(exchange) || typeof exchange !== 'string' || exchange === HIDDEN_NAME) return null;
+function Route({ settings }: Pick<Props, 'settings'>): VNode | null {
+  const route = deadLetterRouteOf(settings);
+  const queue = directQueueOf(settings);
+  if (queue !== undefined)
+    return (
+      <p>
+        Dead letters go to <PageLink path={['queues', queue, 'messages']} />.
+      </p>
+    );
+  if (route === undefined || isDirect(route) || route.exchange === HIDDEN_NAME) return null;
   return (
     <p>
-      Dead letters go to the exchange <PageLink path={['exchanges', exchange]} />.
+      Dead letters go to the exchange <PageLink path={['exchanges', route.exchange]} />.
     </p>
   );
-}
-
-function InQueue({ source, info, queue }: Props & { readonly queue: string }): VNode {
-  const { data: depth = 0 } = usePoll(
-    async () => (await client.queue(queue).describe()).depth,
-    [queue],
-    2,
-  );
-  const { data: counts } = useFollow(() => client.queue(queue).errors(), [queue], depth);
-  const link = <PageLink path={['queues', queue, 'messages']} />;
-  if (counts === undefined) return <p>Dead letters go to {link}.</p>;
-  const own = ownCount(counts, { source, info });
-  return (
-    <p class={own > 0 ? 'notice warn' : ''}>
-      The dead-letter queue {link} has {counts.has_more && 'at least '}
-      {plural(own, 'dead letter')} of this group.
-    </p>
-  );
-}
-
-function ownCount({ groups = [] }: ErrorCounts, { source, info }: Props): number {
-  const streams = info.partitions?.map(({ stream }) => stream) ?? [source];
-  return groups
-    .filter(({ stream, group }) => group === info.name && streams.includes(stream))
-    .reduce((sum, { count }) => sum + count, 0);
 }

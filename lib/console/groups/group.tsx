@@ -2,7 +2,6 @@
 
 import type { VNode } from 'preact';
 import type { Group, GroupInfo } from '../../client/connect.ts';
-import { backlogOf } from '../../reports/backlog.ts';
 import { isHeld, severity } from '../../reports/diagnosis.ts';
 import { groupRetriesText } from '../../reports/setting-text.ts';
 import { count } from '../../reports/units.ts';
@@ -44,9 +43,9 @@ export function GroupTable({
         empty="No group reads these messages."
         columns={[
           ['Name', ({ name }) => <a href={href([...parent, 'groups', name])}>{name}</a>],
-          ['Status', (group) => <Findings findings={group.findings} />],
+          ['Status', (group) => <Findings findings={group.verdict.findings} />],
           ['Members', ({ members }) => count(members.length), 'number'],
-          ['Backlog', (group) => count(backlogOf(group)), 'number'],
+          ['Backlog', (group) => count(group.verdict.backlog), 'number'],
           ['In flight', ({ inflight }) => count(inflight), 'number'],
           ['Retrying', ({ ready }) => count(ready), 'number'],
         ]}
@@ -63,10 +62,10 @@ export function StoppedGroups({
   parent: Parent;
   groups: readonly GroupStatus[];
 }): VNode {
-  const stopped = groups.filter(({ findings }) => severity(findings) === 2);
+  const stopped = groups.filter(({ verdict }) => severity(verdict.findings) === 2);
   return (
     <>
-      {stopped.map(({ name, findings }) => (
+      {stopped.map(({ name, verdict: { findings } }) => (
         <p key={name} class="row">
           <a href={href([...parent, 'groups', name])}>Group {name}</a>
           <Findings findings={findings} />
@@ -79,7 +78,7 @@ export function StoppedGroups({
 export function GroupView({ parent, name }: { parent: Parent; name: string }): VNode {
   const [kind, source] = parent;
   const group = groupOf(parent, name);
-  const loaded = usePoll(async () => observeProgress(source, await group.info()));
+  const loaded = usePoll(async () => observeProgress({ source, group, info: await group.info() }));
   const mayConfigure = permits.may('configure', source);
   return (
     <>
@@ -101,16 +100,16 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
             <Fields
               style="stats"
               values={{
-                Backlog: count(backlogOf(info)),
+                Backlog: count(info.verdict.backlog),
                 'In flight': count(info.inflight),
                 Retrying: count(info.ready),
                 Blocked: count(info.deferred),
-                Dead: count(info.dead),
+                Dead: count(info.verdict.dead),
                 Dropped: count(info.dropped),
               }}
             />
-            <DeadLetters source={source} info={info} />
-            <OutsideGroup parent={parent} info={info} />
+            <DeadLetters kind="group" settings={info.settings} counted={info.deadLetters} />
+            <OutsideGroup parent={parent} info={info} counted={info.deadLetters} />
             {info.top_keys && <TopKeys keys={info.top_keys} settings={info.settings} />}
             <Deliveries source={source} group={group} info={info} />
             <PushCard

@@ -1,9 +1,7 @@
 /** The top of a group's page: its state, position, rate and time left, and the message that holds it. */
 import type { VNode } from 'preact';
-import type { GroupInfo } from '../../client/connect.ts';
-import { isHeld, severity, stateOf } from '../../reports/diagnosis.ts';
+import { isHeld, severity } from '../../reports/diagnosis.ts';
 import { type DescribedGroup, firstHeld, heldText } from '../../reports/held.ts';
-import { diagnoseRetries } from '../../reports/retried.ts';
 import { count, duration } from '../../reports/units.ts';
 import type { Parent } from '../editing/resources.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
@@ -13,7 +11,7 @@ import { Card, Fields, Problem } from '../shared/layout.tsx';
 import { withQuery } from '../shared/location.ts';
 import { cached, usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
-import { finishedBy, type GroupStatus, seriesOf, withFindings } from '../streams/stream-status.ts';
+import { finishedBy, type GroupStatus, seriesOf, withVerdict } from '../streams/stream-status.ts';
 import { idOf } from './deliveries.tsx';
 import { type Pace, paceOf } from './pace.ts';
 
@@ -25,7 +23,8 @@ interface GroupProgress extends GroupStatus {
 }
 
 /** Records a sample. */
-export async function observeProgress(source: string, info: GroupInfo): Promise<GroupProgress> {
+export async function observeProgress(described: DescribedGroup): Promise<GroupProgress> {
+  const { source, info } = described;
   const committed = (info.partitions ?? [info]).reduce((sum, one) => sum + (one.committed ?? 0), 0);
   const end = committed + info.lag.messages;
   // Messages that wait for their key's turn hold back only the committed offset.
@@ -33,15 +32,17 @@ export async function observeProgress(source: string, info: GroupInfo): Promise<
   const position = Math.max(passed - (isHeld(info) ? info.dead : 0), 0);
   const counts = { published: end, finished: position, size: null, lag: end - position };
   return {
-    ...(await withFindings(source, info)),
+    ...(await withVerdict(described)),
     position,
     end,
     samples: record(seriesOf(source, info), counts),
   };
 }
 
-function stateText({ findings, position, end }: GroupProgress, leftMs: number | undefined): string {
-  const state = stateOf(findings);
+function stateText(
+  { verdict: { state, findings }, position, end }: GroupProgress,
+  leftMs: number | undefined,
+): string {
   if (severity(findings) === 2 || state === 'failing') return state;
   if (position >= end) return 'up to date';
   return leftMs === undefined ? 'behind' : 'catching up';
@@ -73,13 +74,16 @@ export function Progress(
   described: DescribedGroup & { readonly parent: Parent; readonly info: GroupProgress },
 ): VNode {
   const { parent, info } = described;
-  const { findings, position, end } = info;
+  const {
+    verdict: { findings },
+    position,
+    end,
+  } = info;
   const { rate, leftMs } = currentPace(info);
   const hasEstimate = leftMs && severity(findings) < 2 && info.push?.state !== 'paused';
   return (
     <Card title="Progress" tools={<Findings findings={findings} />}>
       {isHeld(info) && <Held {...described} />}
-      <Retried {...described} />
       <Advice findings={findings} />
       <Fields
         style="stats"
@@ -93,11 +97,6 @@ export function Progress(
       {position < end && <Bar parent={parent} info={info} />}
     </Card>
   );
-}
-
-function Retried(described: DescribedGroup): VNode {
-  const { data: findings = [] } = usePoll(() => diagnoseRetries(client, described, Date.now()));
-  return <Advice findings={findings} />;
 }
 
 function Held(described: DescribedGroup): VNode {

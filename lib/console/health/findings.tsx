@@ -4,6 +4,7 @@ import { commandLine } from '../../reports/command-line.ts';
 import type { Finding, Remedy } from '../../reports/diagnosis.ts';
 import { NoticeText } from '../shared/key-link.tsx';
 import { Badge } from '../shared/layout.tsx';
+import { currentPath, href } from '../shared/location.ts';
 import { useConnected } from '../shared/polling.ts';
 import { BASE_URL } from '../shared/session.ts';
 
@@ -51,6 +52,38 @@ export function Advice({ findings }: { findings: readonly Finding[] }): VNode {
   );
 }
 
+/** The page that shows what the command would list. */
+function pageOf(command: Remedy['command']): string | undefined {
+  const [name = '', group = ''] = command?.names ?? [];
+  switch (command?.action) {
+    case 'queues dead':
+      return href(['queues', name]);
+    case 'queues get':
+      return href(['queues', name, 'messages']);
+    case 'groups dead':
+      return href(['streams', name, 'groups', group]);
+    case 'exchanges dead':
+      return href(['exchanges', name]);
+    default:
+      return undefined;
+  }
+}
+
+function RemedyText({ text, command }: Remedy): VNode {
+  if (command === undefined) return <>{text}.</>;
+  const page = pageOf(command);
+  return (
+    <>
+      {text}:{' '}
+      {page ? (
+        <a href={page}>{command.names.join(' / ')}</a>
+      ) : (
+        <code>{commandLine(command, ['--url', BASE_URL])}</code>
+      )}
+    </>
+  );
+}
+
 function Remedies({
   title,
   remedies,
@@ -58,16 +91,16 @@ function Remedies({
   title: string;
   remedies: readonly Remedy[];
 }): VNode | null {
-  if (remedies.length === 0) return null;
+  const here = href(currentPath().slice(0, 2));
+  const shown = remedies.filter(({ command }) => pageOf(command) !== here);
+  if (shown.length === 0) return null;
   return (
     <div class="remedies">
       <strong>{title}</strong>
       <ul>
-        {remedies.map(({ text, command }) => (
-          <li key={text}>
-            {text}
-            {command ? ': ' : '.'}
-            {command && <code>{commandLine(command, ['--url', BASE_URL])}</code>}
+        {shown.map((remedy) => (
+          <li key={JSON.stringify(remedy)}>
+            <RemedyText {...remedy} />
           </li>
         ))}
       </ul>

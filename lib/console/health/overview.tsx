@@ -16,7 +16,7 @@ import { Scope } from '../shared/scope.ts';
 import { client, permits, refresh } from '../shared/session.ts';
 import { Advice, Findings } from './findings.tsx';
 import { MEASURE_NAMES, MEASURES, Plots, Trend } from './plots.tsx';
-import { loadSection, type Row, rank, type Section } from './resources.ts';
+import { loadSection, problemsIn, type Row, rank, type Section } from './resources.ts';
 import { type Kind, type Survey, surveyOf } from './survey.ts';
 
 /** Metrics make the service visit every stream, so they are polled less often. */
@@ -145,9 +145,7 @@ function Attention({
 }): VNode {
   if (!useConnected())
     return <p class="notice warn">The service does not answer. What follows is out of date.</p>;
-  const problems = rows
-    .flatMap((row) => row.problems)
-    .sort((a, b) => severity(b.findings) - severity(a.findings));
+  const problems = problemsIn(rows).sort((a, b) => severity(b.findings) - severity(a.findings));
   if (problems.length === 0)
     return coverage ? (
       <p class="notice plain">No problem found: {coverage}</p>

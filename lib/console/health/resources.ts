@@ -1,9 +1,12 @@
 /** Loads the rows of the overview. The partitions of a super stream share one row. */
 
+import type { QueueInfo } from '../../client/connect.ts';
+import { isDescribed, listDescribed } from '../../reports/described-queues.ts';
 import { diagnoseFailure, type Finding, mqttRoleOf, severity } from '../../reports/diagnosis.ts';
 import { loadEach, optional, withoutHttpAdvice } from '../../reports/loading.ts';
+import { FactLoader } from '../../reports/source-facts.ts';
 import { partitionOwners } from '../../reports/topology.ts';
-import { loadQueue } from '../queues/queue-status.ts';
+import { observeQueue } from '../queues/queue-status.ts';
 import { href } from '../shared/location.ts';
 import { loadPage } from '../shared/paging.tsx';
 import { cached } from '../shared/polling.ts';
@@ -39,6 +42,15 @@ export interface Section {
   readonly checked: readonly string[];
 }
 
+const KEPT_LABEL = 'kept messages';
+
+/** A keeping queue stands in for a queue of another page, and otherwise would repeat its problem. */
+export function problemsIn(rows: readonly Row[]): Problem[] {
+  const all = rows.flatMap(({ problems }) => problems);
+  const own = new Set(all.flatMap(({ link, path }) => (path ? link : [])));
+  return all.filter(({ link, label }) => label !== KEPT_LABEL || !own.has(link));
+}
+
 export function rank({ problems }: Row): 0 | 1 | 2 {
   return severity(problems.flatMap(({ findings }) => findings));
 }
@@ -53,12 +65,19 @@ export async function loadSection(
     kind === 'streams'
       ? await cached('partitions', () => partitionOwners(client))
       : new Map<string, string>();
+  let described: readonly QueueInfo[] = [];
   const { items, next } = await loadPage<{ name: string }>(async function* ({ limit, ...range }) {
+    if (kind === 'queues') {
+      // A queue without counts is described with its row, which can then show a failure.
+      const queues = await listDescribed(client, { ...range, limit }, async () => undefined);
+      described = queues.filter(isDescribed);
+      return yield* queues;
+    }
     const shown = new Set(
       [...owners].flatMap(([name, owner]) => (name <= (range.startAfter ?? '') ? owner : [])),
     );
     let left = limit;
-    const listed = client[kind]({ ...range, limit: limit + owners.size });
+    const listed = client.streams({ ...range, limit: limit + owners.size });
     const partitions = [...owners.keys()].filter(
       (name) => name.startsWith(range.prefix ?? '') && name > (range.startAfter ?? ''),
     );
@@ -99,7 +118,10 @@ export async function loadSection(
     };
     const row = owner && (await optional(superStreamRow(owner, own, signal)).catch(damaged));
     return (
-      row || optional(kind === 'streams' ? streamRow(name, signal) : queueRow(name)).catch(damaged)
+      row ||
+      optional(kind === 'streams' ? streamRow(name, signal) : queueRow(name, described)).catch(
+        damaged,
+      )
     );
   };
   const rows = await loadEach([...merged.values()], signal, async (members) => {
@@ -141,8 +163,8 @@ async function* withPartitions(
 
 function problemsOf(parent: readonly [string, string], groups: readonly GroupStatus[]): Problem[] {
   return groups
-    .filter(({ findings }) => findings.length > 0)
-    .map(({ name, findings }) => ({
+    .filter(({ verdict }) => verdict.findings.length > 0)
+    .map(({ name, verdict: { findings } }) => ({
       name: `${parent[1]} / ${name}`,
       link: href([...parent, 'groups', name]),
       path: [...parent, 'groups', name],
@@ -197,12 +219,18 @@ async function superStreamRow(
   };
 }
 
-async function queueRow(name: string): Promise<Row> {
-  const { info, isDeadLetterQueue, owner, findings, samples } = await loadQueue(name);
+async function queueRow(name: string, described: readonly QueueInfo[]): Promise<Row> {
+  const info = described.find((one) => one.name === name) ?? (await client.queue(name).describe());
+  const {
+    isDeadLetterQueue,
+    owner,
+    verdict: { findings },
+    samples,
+  } = await observeQueue(info, new FactLoader(client, cached, described));
   const path = ['queues', name];
   const link = href(path);
   const place = owner
-    ? { name: owner.name, link: href([`${owner.kind}s`, owner.name]), label: 'kept messages' }
+    ? { name: owner.name, link: href([`${owner.kind}s`, owner.name]), label: KEPT_LABEL }
     : { name, link, path };
   const problems = findings.length > 0 ? [{ ...place, findings }] : [];
   return {

@@ -1,16 +1,20 @@
 /** The messages that a queue or group has sent to its dead-letter queues, on the page of that source (SPEC MO17). */
 import type { VNode } from 'preact';
-import type { DeliveredMessage, QueueInfo } from '../../client/connect.ts';
+import type { DeliveredMessage } from '../../client/connect.ts';
 import { loadEach, optional } from '../../reports/loading.ts';
-import { deadLetterQueues } from '../../reports/topology.ts';
+import type { Letters as Counted } from '../../reports/source-state.ts';
+import {
+  deadLetterRouteOf,
+  isDirect,
+  loadBindings,
+  queuesOnRoute,
+} from '../../reports/topology.ts';
 import { plural } from '../../reports/units.ts';
 import { asFields } from '../../wire/fields.ts';
-import { isDirect } from '../groups/dead-letters.tsx';
 import { maySee, PageLink, ScopesLink } from '../shared/access.tsx';
 import { Problem } from '../shared/layout.tsx';
 import { currentQuery } from '../shared/location.ts';
 import { cached, usePoll } from '../shared/polling.ts';
-import { useSelection } from '../shared/scope.ts';
 import { client } from '../shared/session.ts';
 import { Letters, useLetters } from './letters.tsx';
 import { lastDeaths, mayReturn, RedriveLetters } from './redrive.tsx';
@@ -21,31 +25,51 @@ interface Props {
   readonly group?: string;
   /** Those in effect, under their stored names. */
   readonly settings: Readonly<Record<string, unknown>>;
+  /** From the source's state. */
+  readonly counted: readonly Counted[];
+}
+
+interface Holder {
+  readonly name: string;
+  /** Changes when its letters do. */
+  readonly watched: unknown;
 }
 
 /** The names that a route leads to. An exchange that the user may not see stands for its destinations. */
 async function destinationsOf(settings: Props['settings']): Promise<readonly string[]> {
-  const { dead_letter_exchange: exchange, dead_letter_routing_key: key } = settings;
-  if (typeof exchange !== 'string') return [];
-  if (isDirect(exchange)) return typeof key === 'string' ? [key] : [];
-  if (!maySee(exchange)) return [exchange];
-  return await cached(`destinations ${JSON.stringify([exchange, key])}`, async () => [
-    ...(await deadLetterQueues(client, [], [{ settings }])),
-  ]);
+  const route = deadLetterRouteOf(settings);
+  if (route === undefined) return [];
+  const { exchange } = route;
+  if (!isDirect(route) && !maySee(exchange)) return [exchange];
+  return queuesOnRoute(
+    route,
+    await cached(`bindings ${exchange}`, () => loadBindings(client, exchange)),
+  );
 }
 
-export function DeadLettered(source: Props): VNode {
+async function holderOf(name: string): Promise<Holder | undefined> {
+  const info = await optional(client.queue(name).describe());
+  return info?.ready ? { name, watched: [info.published, info.ready] } : undefined;
+}
+
+/** A search also covers the queues whose letters are not counted, such as one that has workers. */
+export function DeadLettered({ counted, ...source }: Props): VNode {
+  const { key, text } = currentQuery();
+  const isSearch = Boolean(key || text);
   const { data, error } = usePoll(
     async (signal) => {
       const names = await destinationsOf(source.settings);
-      const queues = await loadEach(names.filter(maySee), signal, (name) =>
-        optional(client.queue(name).describe()),
-      );
-      return { queues, isPartial: !names.every(maySee) };
+      const searched = isSearch
+        ? await loadEach(names.filter(maySee), signal, holderOf)
+        : undefined;
+      return { searched, isPartial: !names.every(maySee) };
     },
-    [],
+    [isSearch],
     2,
   );
+  const holders = isSearch
+    ? data?.searched
+    : counted.map(({ queue, messages }) => ({ name: queue, watched: messages }));
   return (
     <>
       <Problem error={error} />
@@ -54,24 +78,20 @@ export function DeadLettered(source: Props): VNode {
           Dead letters go to a name that you may not see, so this page lacks them. <ScopesLink />
         </p>
       )}
-      {data?.queues.map(
-        (holder) => holder.ready > 0 && <InQueue key={holder.name} {...source} holder={holder} />,
-      )}
+      {holders?.map((holder) => (
+        <InQueue key={holder.name} {...source} {...holder} />
+      ))}
     </>
   );
 }
 
-function InQueue({ origins, group, holder }: Props & { readonly holder: QueueInfo }): VNode | null {
+function InQueue({ origins, group, name, watched }: Omit<Props, 'counted'> & Holder): VNode {
   const isOwn = (message: DeliveredMessage): boolean => {
     const death = asFields(lastDeaths([message])[0]);
     return death['group'] === group && origins.some((origin) => origin === death['queue']);
   };
-  const { name, published, ready } = holder;
-  const loaded = useLetters({ queues: [name], group, isOwn }, [published, ready]);
-  const { text, letters: start } = currentQuery();
-  const isSearch = Boolean(useSelection().key ?? (text || start));
+  const loaded = useLetters({ queues: [name], group, isOwn }, watched);
   const messages = loaded.data?.letters.map(({ message }) => message) ?? [];
-  if (!isSearch && !loaded.error && !loaded.data?.next && messages.length === 0) return null;
   return (
     <Letters
       title={`Dead letters in ${name}`}

@@ -1,12 +1,10 @@
 /** Loads a queue, and records a sample for the plots. */
 import type { QueueInfo } from '../../client/connect.ts';
-import { diagnoseDamage, diagnoseQueue, type Finding } from '../../reports/diagnosis.ts';
-import { diagnoseKept, isKeepingQueue, type KeptOwner, loadKeptOwner } from '../../reports/kept.ts';
+import { isKeepingQueue, type KeptOwner, loadKeptOwner } from '../../reports/kept.ts';
 import { optional } from '../../reports/loading.ts';
-import { effectiveValues } from '../../reports/setting-text.ts';
-import { diagnoseExcess, loadQueueExcess } from '../../reports/storage.ts';
+import { FactLoader } from '../../reports/source-facts.ts';
+import { type Letters, type SourceState, sourceState } from '../../reports/source-state.ts';
 import { deadLetterQueues, LISTED_MAX } from '../../reports/topology.ts';
-import { routeFindings } from '../groups/dead-letters.tsx';
 import { record, type Sample, stalledMs } from '../health/history.ts';
 import { cached } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
@@ -16,7 +14,8 @@ export interface QueueStatus {
   readonly isDeadLetterQueue: boolean;
   /** Set for a keeping queue with messages. */
   readonly owner: KeptOwner | undefined;
-  readonly findings: Finding[];
+  readonly deadLetters: readonly Letters[];
+  readonly verdict: SourceState;
   readonly samples: readonly Sample[];
 }
 
@@ -29,26 +28,32 @@ export function hasFailures({ retrying, push }: QueueInfo): boolean {
 }
 
 export async function loadQueue(name: string): Promise<QueueStatus> {
-  const info = await client.queue(name).describe();
-  const { queue_id: id, depth, published, oldest_age_ms: lag } = info;
+  return await observeQueue(await client.queue(name).describe());
+}
+
+/** `loader` can know further queues of the same list. */
+export async function observeQueue(
+  info: QueueInfo,
+  loader = new FactLoader(client, cached),
+): Promise<QueueStatus> {
+  const { name, queue_id: id, depth, published, oldest_age_ms: lag } = info;
   const finished = published - depth;
   const isDeadLetterQueue = isKeepingQueue(name) || (await holdsDeadLetters(info));
   const owner =
     isKeepingQueue(name) && depth > 0
       ? await cached(`owner of ${name}`, () => loadKeptOwner(client, name))
       : undefined;
+  const facts = await loader.ofQueue(info, isDeadLetterQueue);
   return {
     info,
     isDeadLetterQueue,
     owner,
-    findings: [
-      ...(owner
-        ? diagnoseKept(info, owner)
-        : diagnoseQueue(info, isDeadLetterQueue, stalledMs(id, finished, depth))),
-      ...diagnoseDamage(info),
-      ...(await routeFindings(effectiveValues(info.effective_settings))),
-      ...diagnoseExcess(info, await loadQueueExcess(client, info)),
-    ],
+    deadLetters: facts.deadLetters,
+    verdict: sourceState(
+      owner
+        ? { kind: 'keeping', info, owner }
+        : { ...facts, stalledMs: stalledMs(id, finished, depth) },
+    ),
     samples: record(id, { published, finished, size: depth, lag }),
   };
 }

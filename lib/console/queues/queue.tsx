@@ -7,6 +7,7 @@ import { isKeepingQueue, keptTotal, loadKeptOwner } from '../../reports/kept.ts'
 import { effectiveValues, queueRetriesText } from '../../reports/setting-text.ts';
 import { bytes, count, duration } from '../../reports/units.ts';
 import { Edit } from '../editing/resources.tsx';
+import { DeadLetters } from '../groups/dead-letters.tsx';
 import { PushCard } from '../groups/push.tsx';
 import { TopKeys } from '../groups/top-keys.tsx';
 import { RetryNow, WaitingTypes } from '../groups/waiting.tsx';
@@ -46,9 +47,9 @@ export function QueueView({
         {loaded.data && <Actions {...loaded.data} />}
       </Heading>
       <Await value={loaded}>
-        {({ info, samples, findings }) => (
+        {({ info, samples, verdict, deadLetters }) => (
           <Activity.Provider value={activityOf(info)}>
-            <Advice findings={findings} />
+            <Advice findings={verdict.findings} />
             <Fields
               style="stats"
               values={{
@@ -56,6 +57,7 @@ export function QueueView({
                 Retrying: count(info.retrying),
                 'In flight': count(info.unacknowledged),
                 Members: count(info.members),
+                Dead: count(verdict.dead),
                 'Dead-lettering': count(info.dead_lettering),
                 Dropped: count(info.dropped),
                 'Oldest unsettled': info.depth === 0 ? '–' : duration(info.oldest_age_ms),
@@ -67,8 +69,13 @@ export function QueueView({
             ) : (
               <DelayedSummary kind="queue" name={name} />
             )}
+            <DeadLetters
+              kind="queue"
+              settings={effectiveValues(info.effective_settings)}
+              counted={deadLetters}
+            />
             <QueueSearch name={name} />
-            <OutsideQueue info={info} />
+            <OutsideQueue info={info} counted={deadLetters} />
             {hasFailures(info) && <WaitingTypes source={client.queue(name)} />}
             <Tabs
               label="Queue"
@@ -136,7 +143,7 @@ function kindOf(status: QueueStatus | undefined): string {
 }
 
 /** The main button is the one that repairs the queue, if it needs a repair. */
-function Actions({ info, findings, isDeadLetterQueue }: QueueStatus): VNode {
+function Actions({ info, verdict, isDeadLetterQueue }: QueueStatus): VNode {
   const { name, type } = info;
   // A queue with workers can hold dead letters too. Counting them is no use of the queue.
   const { data: hasLetters } = useFollow(
@@ -151,7 +158,7 @@ function Actions({ info, findings, isDeadLetterQueue }: QueueStatus): VNode {
   const isFailing = info.retrying > 0 || info.push?.state === 'unavailable';
   return (
     <>
-      <Findings findings={findings} />
+      <Findings findings={verdict.findings} />
       {isFailing && <RetryNow source={client.queue(name)} isMain />}
       {info.ready > 0 && type !== 'mqtt' && (isDeadLetterQueue || hasLetters) && (
         <Redrive name={name} isMain={isDeadLetterQueue && !isFailing} />

@@ -111,21 +111,21 @@ export function useFollow<Data>(
   );
 }
 
-const CACHE_MS = 60_000;
+const CACHE_MS = { facts: 60_000, counts: 3_000 };
 const cache = new Map<string, { value: Promise<unknown>; until: number }>();
 events.addEventListener('change', () => cache.clear());
 
-/** For facts that rarely change. An action or a refresh loads them again. */
-export function cached<Value>(key: string, load: () => Promise<Value>): Promise<Value> {
-  // The oldest entries come first.
-  for (const [old, { until }] of cache) {
-    if (until > Date.now()) break;
-    cache.delete(old);
-  }
+/** For facts that rarely change, and for counts that several rows need. An action or a refresh loads them again. */
+export function cached<Value>(
+  key: string,
+  load: () => Promise<Value>,
+  kind: keyof typeof CACHE_MS = 'facts',
+): Promise<Value> {
+  for (const [old, { until }] of cache) if (until <= Date.now()) cache.delete(old);
   const found = cache.get(key);
   if (found) return found.value as Promise<Value>;
   const value = load();
-  cache.set(key, { value, until: Date.now() + CACHE_MS });
+  cache.set(key, { value, until: Date.now() + CACHE_MS[kind] });
   value.catch(() => cache.delete(key));
   return value;
 }

@@ -1,12 +1,12 @@
 /** Loads a stream or super stream with its readers, and records a sample for the plots. */
 
-import type { ConsumerInfo, GroupInfo, StreamInfo } from '../../client/connect.ts';
-import { backlogOf } from '../../reports/backlog.ts';
-import { diagnoseCache, diagnoseGroup, type Finding } from '../../reports/diagnosis.ts';
+import type { ConsumerInfo, Group, GroupInfo, StreamInfo } from '../../client/connect.ts';
+import type { Finding } from '../../reports/diagnosis.ts';
+import type { DescribedGroup } from '../../reports/held.ts';
 import { loadEach, optional } from '../../reports/loading.ts';
-import { diagnoseExcess } from '../../reports/storage.ts';
+import { FactLoader } from '../../reports/source-facts.ts';
+import { type Letters, type SourceState, sourceState } from '../../reports/source-state.ts';
 import { partitionOwners } from '../../reports/topology.ts';
-import { routeFindings } from '../groups/dead-letters.tsx';
 import { digest, extended, record, type Sample, stalledMs } from '../health/history.ts';
 import { cached } from '../shared/polling.ts';
 import { client, clientWith } from '../shared/session.ts';
@@ -14,7 +14,10 @@ import { client, clientWith } from '../shared/session.ts';
 export const READERS_MAX = 100;
 const PAST_MINUTES = 10;
 
-export type GroupStatus = GroupInfo & { readonly findings: readonly Finding[] };
+export type GroupStatus = GroupInfo & {
+  readonly verdict: SourceState;
+  readonly deadLetters: readonly Letters[];
+};
 
 export interface StreamStatus {
   readonly info: StreamInfo;
@@ -42,23 +45,24 @@ export function activityOf({ ready, dead, deferred, inflight, push }: GroupInfo)
   return [ready, dead, deferred, inflight > 0, push?.state, push?.failing_keys];
 }
 
-export async function withFindings(source: string, group: GroupInfo): Promise<GroupStatus> {
-  const stalled = stalledMs(seriesOf(source, group), finishedBy(group), group.lag.messages);
-  return {
-    ...group,
-    findings: [
-      ...diagnoseGroup(group, Date.now(), stalled),
-      ...(await routeFindings(group.settings)),
-    ],
-  };
+export async function withVerdict(described: DescribedGroup): Promise<GroupStatus> {
+  const { source, info } = described;
+  const stalled = stalledMs(seriesOf(source, info), finishedBy(info), info.lag.messages);
+  const facts = await new FactLoader(client, cached).ofGroup(described, Date.now());
+  const verdict = sourceState({ ...facts, stalledMs: stalled });
+  return { ...info, verdict, deadLetters: facts.deadLetters };
 }
 
-async function observe(
-  { id, source, published, size }: { id: string; source: string; published: number; size: number },
-  infos: readonly GroupInfo[],
+async function loadGroup(source: string, group: Group): Promise<GroupStatus | undefined> {
+  const info = await optional(group.info());
+  return info && (await withVerdict({ source, group, info }));
+}
+
+function observe(
+  { id, published, size }: { id: string; published: number; size: number },
+  groups: readonly GroupStatus[],
   consumers: readonly ConsumerInfo[] = [],
-): Promise<Pick<StreamStatus, 'groups' | 'samples'>> {
-  const groups = await loadEach(infos, undefined, (group) => withFindings(source, group));
+): Pick<StreamStatus, 'groups' | 'samples'> {
   const readers = [...groups, ...consumers];
   const samples = record(id, {
     published,
@@ -68,36 +72,34 @@ async function observe(
     ),
     readers: digest(readers.map(({ name }) => name)),
     size,
-    lag: Math.max(0, ...groups.map(backlogOf), ...consumers.map(({ lag }) => lag.messages)),
+    lag: Math.max(
+      0,
+      ...groups.map(({ verdict }) => verdict.backlog),
+      ...consumers.map(({ lag }) => lag.messages),
+    ),
   });
   return { groups, samples };
 }
 
-async function diagnoseStream(info: StreamInfo): Promise<Finding[]> {
-  const {
-    name,
-    retention: { excess },
-  } = info;
-  const owners = excess && (await cached('partitions', () => partitionOwners(client)));
-  return [
-    ...diagnoseCache(info),
-    ...diagnoseExcess({ name, superStream: owners?.get(name) }, excess),
-  ];
+async function streamFindings(info: StreamInfo): Promise<Finding[]> {
+  const owners =
+    info.retention.excess && (await cached('partitions', () => partitionOwners(client)));
+  return sourceState({ kind: 'stream', info, superStream: owners?.get(info.name) }).findings;
 }
 
 export async function loadStream(stream: string, signal: AbortSignal): Promise<StreamStatus> {
   const info = await client.stream(stream).describe();
   const groups = await loadEach(info.groups.slice(0, READERS_MAX), signal, (name) =>
-    optional(client.group({ stream, name }).info()),
+    loadGroup(stream, client.group({ stream, name })),
   );
   signal.throwIfAborted();
   const consumers = await Array.fromAsync(client.stream(stream).consumers({ limit: READERS_MAX }));
-  const counts = { id: info.stream_id, source: stream, published: info.next, size: info.bytes };
+  const counts = { id: info.stream_id, published: info.next, size: info.bytes };
   return {
     info,
     consumers,
-    findings: await diagnoseStream(info),
-    ...(await observe(counts, groups, consumers)),
+    findings: await streamFindings(info),
+    ...observe(counts, groups, consumers),
   };
 }
 
@@ -106,7 +108,7 @@ export async function loadSuperStream(superStream: string, signal: AbortSignal) 
   const info = await source.describe();
   const entries = await Array.fromAsync(source.groups({ limit: READERS_MAX }));
   const groups = await loadEach(entries, signal, ({ name }) =>
-    optional(client.group({ superStream, name }).info()),
+    loadGroup(superStream, client.group({ superStream, name })),
   );
   const published = info.partitions.reduce((sum, { next }) => sum + next, 0);
   // This takes a request for each partition.
@@ -122,7 +124,7 @@ export async function loadSuperStream(superStream: string, signal: AbortSignal) 
     sizes,
     /** The partitions that are held at over twice their limit. */
     overLimit: partitions.filter(({ retention }) => retention.excess).map(({ name }) => name),
-    ...(await observe({ id: info.super_stream_id, source: superStream, published, size }, groups)),
+    ...observe({ id: info.super_stream_id, published, size }, groups),
   };
 }
 

@@ -42,6 +42,51 @@ test('MO17 A22: with inspect from an identity provider, finds a dead job from it
   expect(refused).toEqual([]);
 });
 
+test('MO20: a source whose jobs have died is failing, wherever they are stored', async ({
+  page,
+  url,
+  varve,
+}) => {
+  await varve.queue('failed').declare();
+  await varve.queue('idle').declare({ deadLetterQueue: 'failed' });
+  await withDeadJobs(varve, 'bills');
+  await withKeptLetters(varve);
+  const [attention, queues] = [region(page, 'Needs attention'), region(page, 'Queues')];
+  await page.goto(url);
+  await textOf(queues).toMatch(/^bills\s+failing.*^idle\s+healthy/ms);
+  await withDeadJobs(varve, 'refunds', { deadLetterQueue: 'failed', jobs: 3 });
+
+  await textOf(queues).toMatch(/^refunds\s+failing.*^idle\s+healthy/ms);
+  await textOf(region(page, 'Streams')).toMatch(/^orders\s+failing/m);
+  await textOf(attention).toMatch(/orders \/ billing\s+[^\t]*3 kept messages/);
+  expect(await attention.getByText('14 kept messages', { exact: true }).count()).toBe(1);
+  expect(await attention.innerText()).not.toMatch(/varve \w+ dead/);
+  await audit(page, 'dead-overview');
+  await follow(attention.getByRole('listitem').filter({ hasText: 'List them: bills' }), 'bills');
+  await textOf(page.locator('main > .heading')).toMatch(/bills\s+14 kept messages/);
+
+  await page.goto(`${url}/#/queues/refunds`);
+  await textOf(page.locator('main > .heading')).toMatch(/refunds\s+3 dead letters in failed/);
+  await textOf(page.locator('main')).toMatch(
+    /Dead\s+3\s.*queue failed has 3 dead letters of this queue/s,
+  );
+  await rowsIn(page, 'Dead letters in failed').toBe(3);
+  await audit(page, 'dead-lettered-jobs');
+});
+
+test('S10: a group’s backlog is its unfinished messages', async ({ page, url, varve }) => {
+  await varve.stream('orders').publish(Array(10).fill({ text: 'a' }), { create: true });
+  const group = varve.group({ stream: 'orders', name: 'bill' });
+  await group.declare({ start: 'first', lease: '10m' });
+  await group.receive({ max: 1 });
+  await (await group.receive({ max: 7 })).ack();
+
+  await page.goto(`${url}/#/streams/orders/groups/bill`);
+  await textOf(page.locator('main')).toMatch(/Backlog\s+3\s/);
+  await page.goto(url);
+  await textOf(page.locator('figure.lag')).toMatch(/^Backlog\s*3$/);
+});
+
 test('MO17: pages through kept jobs, and redrives those of one key', async ({
   page,
   url,

@@ -10,6 +10,7 @@ import { osls, ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.t
 import { startEmulator } from '../../../scripts/local/emulator.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { act, press, region, test, textOf } from '../console/browser.ts';
+import { findDeadJob, withDeadJobs } from '../console/dead-steps.ts';
 import { fillPages, tour } from '../console/tour.ts';
 
 const PATIENCE = { timeout: 180_000 };
@@ -30,7 +31,7 @@ async function createHandler(endpoint: string): Promise<string> {
   return FunctionArn;
 }
 
-test('MO5 CF2 CF3: opens each page, pushes to a function, and discards what it counted', {
+test('MO5 MO17 MO20 CF2 CF3: opens each page, finds dead jobs, pushes to a function, and discards what it counted', {
   timeout: 1_200_000,
 }, async ({ page }) => {
   const emulator = await startEmulator();
@@ -51,6 +52,18 @@ test('MO5 CF2 CF3: opens each page, pushes to a function, and discards what it c
 
   expect(await Array.fromAsync(tour(page, url))).toContain('queues/mail?key=ada');
   await textOf(page.locator('header')).toContain('stage local in us-east-1');
+
+  await withDeadJobs(varve, 'invoices');
+  await withDeadJobs(varve, 'refunds', { deadLetterQueue: 'failed' });
+  await page.goto(`${url}#/queues`);
+  await expect
+    .poll(() => region(page, 'Needs attention').textContent(), PATIENCE)
+    .toMatch(/(?=.*14 kept messages).*14 dead letters in failed/s);
+  await textOf(region(page, 'Queues')).toMatch(/^invoices\s+failing.*^refunds\s+failing/ms);
+  await findDeadJob(page, url, { queue: 'invoices', card: 'Kept messages' });
+  await findDeadJob(page, url, { queue: 'refunds', card: 'Dead letters in failed' });
+  await act(page, 'Redrive message');
+  await textOf(page.getByRole('status')).toContain('Moved 1 message');
 
   const bills = varve.queue('bills');
   await bills.declare({ backoff: { base: '1h' } });
