@@ -144,7 +144,7 @@ function recording(api): { varve: Client; writes: string[] } {
 }
 
 test.for(Object.keys(KINDS))(
-  'CF8: an untouched form of a %s changes nothing, and an edited field only itself',
+  'CF8: for each %s, an untouched form changes nothing, and an edited field only itself',
   { timeout: 120_000 },
   async (kind, { api }) => {
     const { operation, omit, path, base, stored, edit } = KINDS[kind];

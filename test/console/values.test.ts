@@ -52,6 +52,12 @@ test('accepts a displayed time as a position', () => {
   expect(position(time(Date.UTC(2026, 0, 31, 9)))).toBe('ts:2026-01-31T09:00:00.000Z');
 });
 
+test('CF9: a position takes an hour of one digit, but no day that does not exist', () => {
+  expect(position('2027-01-09 9:05')).toBe(position('2027-01-09 09:05'));
+  for (const text of ['2026-02-30 10:00', '2026-02-30', '2026-02-30T10:00Z', '2026-01-31 25:00'])
+    expect(() => position(text)).toThrow('is not a valid time');
+});
+
 test('ranks streams and queues by their gauges', () => {
   const metrics = String.raw`
 varve_group_lag_messages{stream="unattended",group="g"} 5

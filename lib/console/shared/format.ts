@@ -54,6 +54,8 @@ export function position(input: string): number | string {
   if (/^-?(?:\d{1,15}|\d{1,3}(?:,\d{3})+)$/.test(text)) return Number(text.replaceAll(',', ''));
   const [day] = /^\d{4}-\d\d-\d\d/.exec(text) ?? [];
   if (day === undefined) return text;
+  // Only the service knows a zone in brackets.
+  if (text.endsWith(']')) return `ts:${text}`;
   const instant: string | null = new Date(withZone(text).replace(' ', 'T')).toJSON();
   // `Date` moves a day that the month lacks into the next month.
   if (instant && new Date(day).toJSON()?.startsWith(day)) return `ts:${instant}`;

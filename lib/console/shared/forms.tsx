@@ -10,7 +10,7 @@ export type Values = Record<string, string>;
 
 /** The latest failure of a form, and the input that it concerns. */
 interface Failed {
-  readonly error?: { readonly code: unknown; readonly message: string };
+  readonly error?: { readonly message: string };
   readonly input?: string | undefined;
 }
 
@@ -64,7 +64,7 @@ export function Form({
       input?.focus();
       if (!input) form.closest('dialog')?.scrollTo(0, 0);
       const message = inFormWords(error, labelsOf(form));
-      setFailure({ error: { code: asFields(error)['code'], message }, input: input?.name });
+      setFailure({ error: { ...asFields(error), message }, input: input?.name });
     }
     setBusy(false);
   };
