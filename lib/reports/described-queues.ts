@@ -1,8 +1,7 @@
 /** Lists queues with their descriptions, in a request for each page (SPEC Q41). */
 import type { Client, ListedQueue, QueueInfo } from '../client/connect.ts';
+import type { ListOptions } from '../client/resources/resource.ts';
 import { loadEach } from './loading.ts';
-
-type Range = Omit<NonNullable<Parameters<Client['queues']>[0]>, 'counts'>;
 
 export function isDescribed(queue: ListedQueue): queue is QueueInfo {
   return queue.depth !== undefined;
@@ -11,7 +10,7 @@ export function isDescribed(queue: ListedQueue): queue is QueueInfo {
 /** A queue that the list has not counted is passed to `describe`, and stays as it is listed if that returns nothing. */
 export async function listDescribed(
   client: Client,
-  range: Range,
+  range: ListOptions,
   describe: (name: string) => Promise<QueueInfo | undefined>,
 ): Promise<ListedQueue[]> {
   const listed = await Array.fromAsync(client.queues({ ...range, counts: true })).catch((error) =>

@@ -2,14 +2,9 @@
 import type { Command } from 'commander';
 import { optional } from '../../reports/loading.ts';
 import { seekOffset } from '../../reports/seek-offset.ts';
-import {
-  commandGroup,
-  deleteCommand,
-  listCommand,
-  position,
-  withYes,
-} from '../shared/arguments.ts';
+import { commandGroup, deleteCommand, position, withYes } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { listCommand, printPage } from '../shared/paging.ts';
 
 export function addConsumers(program: Command, context: Context): void {
   const consumers = commandGroup(program, 'consumers', [
@@ -24,10 +19,14 @@ export function addConsumers(program: Command, context: Context): void {
   listCommand(consumers)
     .argument('<stream>')
     .description('list consumers and their lag')
-    .action((stream, options) =>
-      context.list(
-        context.client.stream(stream).consumers(options),
-        'name next lag=lag.messages updated=updated_at',
+    .action((stream, { all, limit, ...selection }) =>
+      printPage(
+        context,
+        { all, limit },
+        {
+          load: (range) => context.client.stream(stream).consumers({ ...selection, ...range }),
+          print: 'name next lag=lag.messages updated=updated_at',
+        },
       ),
     );
   consumers

@@ -5,10 +5,11 @@ import { shellWord } from '../../core/quote.ts';
 import { UsageError } from '../../core/usage-error.ts';
 import { delayedFigure } from '../../reports/delayed.ts';
 import { serviceFlags } from '../shared/advice.ts';
-import { commandGroup, integer, withYes } from '../shared/arguments.ts';
+import { commandGroup, withYes } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { look } from '../shared/delayed-look.ts';
 import { table } from '../shared/format.ts';
+import { printPage, withPaging } from '../shared/paging.ts';
 
 const TARGET_FLAGS = {
   stream: '--stream',
@@ -42,13 +43,22 @@ export function addDelayed(program: Command, context: Context): void {
     'cancel --queue mail --accepted-from 2027-01-31T09:00:00Z',
   ]).description('inspect and cancel delayed messages');
 
-  withSelection(delayed.command('list'))
+  withPaging(withSelection(delayed.command('list')))
     .alias('ls')
     .description('list delayed messages in delivery order')
-    .option('--limit <count>', 'list at most this many', integer)
-    .action(({ all: _, ...options }) => printList(context, context.client.delayed.list(options)));
+    .action(({ all, limit, ...selection }) =>
+      printPage(
+        context,
+        { all, limit },
+        {
+          load: (range) => context.client.delayed.list({ ...selection, ...range }),
+          print: (page) => printList(context, page),
+        },
+      ),
+    );
   withSelection(delayed.command('count'))
     .description('count delayed messages')
+    .option('--all', 'whatever their times; only cancel needs it')
     .action(async ({ all: _, ...options }) =>
       context.print({ count: await context.client.delayed.count(options) }),
     );
@@ -58,6 +68,7 @@ export function addDelayed(program: Command, context: Context): void {
     .action(async (id) => context.print(await context.client.delayed.get(id)));
   withYes(withSelection(delayed.command('cancel [id]')))
     .description('cancel one delayed message, or a selection')
+    .option('--all', 'whatever their times')
     .option('--if-exists', 'succeed if the id was already delivered or cancelled')
     .action((id, flags) =>
       id === undefined ? cancelMany(context, flags) : cancelOne(context, id, flags),
@@ -70,7 +81,6 @@ function withSelection(command: Command): Command {
     .option('--queue <name>', 'only those for this queue')
     .option('--exchange <name>', 'only those for this exchange')
     .option('--super-stream <name>', 'only those for the partitions of this super stream')
-    .option('--all', 'whatever their times; only cancel needs it')
     .option('--accepted-from <time>', 'only those published at or after this RFC 3339 time')
     .option('--accepted-until <time>', 'only those published before this time')
     .option('--due-from <time>', 'only those due at or after this time')

@@ -10,9 +10,7 @@ import { UNBOUND_EFFECT } from '../../reports/setting-text.ts';
 import { actualKind, kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
-  countedListCommand,
   deleteCommand,
-  integer,
   integers,
   pairs,
   settingsOf,
@@ -22,6 +20,7 @@ import {
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { look } from '../shared/delayed-look.ts';
+import { countedListCommand, printPage, withPaging } from '../shared/paging.ts';
 import { discardKept, listKept, redriveKept } from './kept.ts';
 import { REDRIVE_WAIT_MS } from './redrive-letters.ts';
 
@@ -38,14 +37,22 @@ export function addExchanges(program: Command, context: Context): void {
 
   countedListCommand(exchanges)
     .description('list exchanges')
-    .action(({ counts, ...options }) =>
-      context.listCounted(
-        context.client.exchanges(options),
-        'name type delayed alternate_exchange bindings=binding_count',
-        counts &&
-          (async ({ name }) => ({
-            binding_count: (await Array.fromAsync(exchange(name).bindings())).length,
-          })),
+    .action(({ counts, all, limit, ...selection }) =>
+      printPage(
+        context,
+        { all, limit },
+        {
+          load: (range) => context.client.exchanges({ ...selection, ...range }),
+          print: (page) =>
+            context.listCounted(
+              page,
+              'name type delayed alternate_exchange bindings=binding_count',
+              counts &&
+                (async ({ name }) => ({
+                  binding_count: (await Array.fromAsync(exchange(name).bindings())).length,
+                })),
+            ),
+        },
       ),
     );
   withSet(exchanges.command('create <exchange>'))
@@ -73,14 +80,13 @@ export function addExchanges(program: Command, context: Context): void {
       if (delayed.count) context.warn(delayedNote(delayed, FATES.deletion));
       await context.print({ deleted: name });
     });
-  exchanges
-    .command('bindings <exchange>')
+  withPaging(exchanges.command('bindings <exchange>'))
     .description('list bindings')
-    .action((name) =>
-      context.list(
-        exchange(name).bindings(),
-        'destination type=destination_type routing_key arguments',
-      ),
+    .action((name, flags) =>
+      printPage(context, flags, {
+        load: (range) => exchange(name).bindings(range),
+        print: 'destination type=destination_type routing_key arguments',
+      }),
     );
   addBinding(exchanges, context);
   addKept(exchanges, context);
@@ -94,11 +100,10 @@ function addKept(exchanges: Command, context: Context): void {
       'only these comma-separated offsets',
       integers,
     );
-  withKey(exchanges.command('dead <exchange>'))
+  withPaging(withKey(exchanges.command('dead <exchange>')))
     .description('list the messages that the exchange has kept, because they could go nowhere')
-    .option('--limit <count>', 'list at most this many', integer)
     .action((name, options) =>
-      listKept(context, { kept: keptOf(name), kind: 'exchange' }, options),
+      listKept(context, { source: context.client.exchange(name), kind: 'exchange' }, options),
     );
   withYes(selecting('redrive'))
     .description('move kept messages to a queue, by default all')

@@ -12,7 +12,6 @@ import { keyText, leftBehindNote, plural } from '../../reports/units.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
-  countedListCommand,
   deleteCommand,
   integer,
   position,
@@ -28,6 +27,7 @@ import type { Context } from '../shared/context.ts';
 import { withFairness, withRateSetting } from '../shared/fairness.ts';
 import { withFilter } from '../shared/filter-flags.ts';
 import { updateGuarded, withGuard } from '../shared/guard-removals.ts';
+import { countedListCommand, printPage, withPaging } from '../shared/paging.ts';
 import { progressLines, runChanging } from '../shared/progress.ts';
 import { explainEmptySelection, printErrorCounts, withErrorFlags } from './errors.ts';
 import { keptRows, redriveKept } from './kept.ts';
@@ -71,32 +71,39 @@ export function addGroups(program: Command, context: Context): void {
     const info = await group(stream, name).info();
     return { ...info, depth: backlogOf(info) };
   }
-  async function* described(stream: string, only: string | undefined) {
-    for await (const { name } of only ? [{ name: only }] : list(stream))
-      yield await infoOf(stream, name);
-  }
 
   countedListCommand(groups)
     .argument('<stream>')
     .description('list groups')
-    .action((stream, { counts, ...options }) =>
-      context.listCounted(
-        list(stream, options),
-        'name mode=settings.mode ordering=settings.ordering backlog=depth inflight ready dead members=members.length',
-        counts && (({ name }) => infoOf(stream, name)),
+    .action((stream, { counts, all, limit, ...selection }) =>
+      printPage(
+        context,
+        { all, limit },
+        {
+          load: (range) => list(stream, { ...selection, ...range }),
+          print: (page) =>
+            context.listCounted(
+              page,
+              'name mode=settings.mode ordering=settings.ordering backlog=depth inflight ready dead members=members.length',
+              counts && (({ name }) => infoOf(stream, name)),
+            ),
+        },
       ),
     );
   withReceive(groups.command('receive <stream> <group>')).action((stream, name, options) =>
     receive(context, group(stream, name), options),
   );
-  groups
-    .command('lag <stream> [group]')
+  withPaging(groups.command('lag <stream> [group]'))
     .description('show the backlog of one group or all')
-    .action((stream, name) =>
-      context.list(
-        described(stream, name),
-        'name backlog=depth lag=lag.messages lag_ms=lag.ms ready inflight deferred dead dropped members=members.length',
-      ),
+    .action((stream, only, flags) =>
+      printPage(context, flags, {
+        async *load(range) {
+          for await (const { name } of only ? [{ name: only }] : list(stream, range))
+            yield await infoOf(stream, name);
+        },
+        print:
+          'name backlog=depth lag=lag.messages lag_ms=lag.ms ready inflight deferred dead dropped members=members.length',
+      }),
     );
   addSettings(groups, context, group);
   addDeadListing(groups, context, group);
@@ -174,41 +181,68 @@ function addSettings(groups: Command, context: Context, group: GroupOf): void {
 }
 
 function addDeadListing(groups: Command, context: Context, group: GroupOf): void {
-  withKey(groups.command('dead <stream> <group>'))
+  withPaging(withKey(groups.command('dead <stream> <group>')))
     .description('list dead messages and why they failed')
-    .option('--limit <count>', 'list at most this many', integer)
     .option('--no-bodies', 'omit keys and bodies, which take a request for each')
-    .action(async (stream, name, { bodies, ...options }) => {
-      const onProgress = progressLines(context, 'found');
-      const dead = await Array.fromAsync(
-        group(stream, name).deliveries({ ...options, status: 'dead', onProgress }),
-      );
+    .action(async (stream, name, { bodies, all, limit, ...selection }) => {
       const { partitions } = await group(stream, name).info();
-      const rows = await loadEach(dead, undefined, async (delivery) => {
-        const source =
-          partitions?.find((one) => one.partition === delivery.partition)?.stream ?? stream;
-        const content = bodies && (await bodyPreview(context, source, delivery.offset));
-        return {
-          ...delivery,
-          failed_at: delivery.history.at(-1)?.at,
-          detail: errorText(delivery.error),
-          ...content,
-        };
-      });
-      const limit = options.limit === undefined ? undefined : options.limit - dead.length;
-      const letters = await keptRows(group(stream, name).kept, 'group', { ...options, limit });
-      const kept = letters.map(({ source, key, preview, ...letter }) => ({
-        ...letter,
-        status: 'kept',
-        partition: partitions?.find((one) => one.stream === source)?.partition,
-        ...(bodies && { key, preview }),
-      }));
-      const all = [...rows, ...kept];
-      await context.list(
-        all,
-        `${partitions ? 'partition ' : ''}offset ${kept.length > 0 ? 'status ' : ''}attempt reason failed=failed_at key body=preview${all.some(({ error }) => error) ? ' error=detail' : ''}`,
+      const source = { stream, group: group(stream, name), partitions };
+      await printPage(
+        context,
+        { all, limit },
+        {
+          load: (range) => deadRows(context, source, { bodies, ...selection, ...range }),
+          async print(page) {
+            const rows = await Array.fromAsync(page);
+            const status = rows.some((row) => row.status === 'kept') ? 'status ' : '';
+            const error = rows.some((row) => row.error) ? ' error=detail' : '';
+            await context.list(
+              rows,
+              `${partitions ? 'partition ' : ''}offset ${status}attempt reason failed=failed_at key body=preview${error}`,
+            );
+          },
+        },
       );
     });
+}
+
+interface DeadSource {
+  readonly stream: string;
+  readonly group: ReturnType<GroupOf>;
+  readonly partitions: GroupInfo['partitions'];
+}
+
+/** The messages that are dead in the group, and then its kept ones. */
+async function deadRows(
+  context: Context,
+  { stream, group, partitions }: DeadSource,
+  {
+    bodies,
+    ...options
+  }: { readonly bodies: boolean; readonly key?: string; readonly limit?: number },
+): Promise<readonly { readonly status: string; readonly error?: object }[]> {
+  const onProgress = progressLines(context, 'found');
+  const dead = await Array.fromAsync(group.deliveries({ ...options, status: 'dead', onProgress }));
+  const rows = await loadEach(dead, undefined, async (delivery) => {
+    const source =
+      partitions?.find((one) => one.partition === delivery.partition)?.stream ?? stream;
+    const content = bodies && (await bodyPreview(context, source, delivery.offset));
+    return {
+      ...delivery,
+      failed_at: delivery.history.at(-1)?.at,
+      detail: errorText(delivery.error),
+      ...content,
+    };
+  });
+  const rest = options.limit === undefined ? {} : { limit: options.limit - dead.length };
+  const letters = await keptRows(group.kept, 'group', { ...options, ...rest });
+  const kept = letters.map(({ source, key, preview, ...letter }) => ({
+    ...letter,
+    status: 'kept',
+    partition: partitions?.find((one) => one.stream === source)?.partition,
+    ...(bodies && { key, preview }),
+  }));
+  return [...rows, ...kept];
 }
 
 function addRecovery(groups: Command, context: Context, group: GroupOf): void {

@@ -1,12 +1,19 @@
 /** The parts of `dead` and `discard` that queues, groups and exchanges share (SPEC DL27). */
 
-import type { KeptMessages, KeptSelection, RedriveOptions } from '../../client/connect.ts';
+import type {
+  Exchange,
+  KeptMessages,
+  KeptSelection,
+  Queue,
+  RedriveOptions,
+} from '../../client/connect.ts';
 import { errorText } from '../../reports/diagnosis.ts';
-import { type KeptFailure, keptFailureOf } from '../../reports/kept.ts';
+import { type KeptFailure, keptFailureOf, keptTotal } from '../../reports/kept.ts';
 import { planKept } from '../../reports/plans.ts';
 import { keyText, plural } from '../../reports/units.ts';
 import { confirmCount } from '../shared/confirm-count.ts';
 import type { Context } from '../shared/context.ts';
+import { type PageFlags, printPage } from '../shared/paging.ts';
 import { progressLines, runChanging } from '../shared/progress.ts';
 import { explainEmptySelection } from './errors.ts';
 import { type BodyPreview, messageLines, previewOf } from './read.ts';
@@ -34,15 +41,24 @@ export async function keptRows(
 /** With `--json`, prints the whole messages. */
 export async function listKept(
   context: Context,
-  source: { readonly kept: KeptMessages; readonly kind: 'queue' | 'exchange' },
-  flags: ListFlags,
+  { source, kind }: { readonly source: Queue | Exchange; readonly kind: 'queue' | 'exchange' },
+  flags: PageFlags & { readonly key?: string },
 ): Promise<void> {
-  const { kept, kind } = source;
-  if (context.options.json)
-    return await context.write(messageLines(context, await Array.fromAsync(kept.list(flags))));
-  const rows = await keptRows(kept, kind, flags);
-  const error = rows.some(({ detail }) => detail) ? ' error=detail' : '';
-  await context.list(rows, `offset reason failed=failed_at key body=preview${error}`);
+  const { all: _, ...selection } = flags;
+  if (context.options.json) {
+    const messages = await Array.fromAsync(source.kept.list(selection));
+    return await context.write(messageLines(context, messages));
+  }
+  await printPage(context, flags, {
+    load: (range) => keptRows(source.kept, kind, { ...selection, ...range }),
+    async print(page) {
+      const rows = await Array.fromAsync(page);
+      const error = rows.some(({ detail }) => detail) ? ' error=detail' : '';
+      await context.list(rows, `offset reason failed=failed_at key body=preview${error}`);
+    },
+    total: async () =>
+      flags.key === undefined ? keptTotal((await source.describe()).kept) : undefined,
+  });
 }
 
 export async function discardKept(

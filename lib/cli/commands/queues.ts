@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Queue, QueueSettings } from '../../client/resources/queue.ts';
+import type { ListOptions } from '../../client/resources/resource.ts';
 import type {
   DiscardOptions,
   GetOptions,
@@ -9,7 +10,7 @@ import type {
 } from '../../client/resources/waiting-messages.ts';
 import { UsageError } from '../../core/usage-error.ts';
 import { commandLine } from '../../reports/command-line.ts';
-import { listDescribed } from '../../reports/described-queues.ts';
+import { isDescribed, listDescribed } from '../../reports/described-queues.ts';
 import { discardText } from '../../reports/discard-text.ts';
 import { keptTotal } from '../../reports/kept.ts';
 import { optional } from '../../reports/loading.ts';
@@ -20,7 +21,6 @@ import { serviceFlags } from '../shared/advice.ts';
 import {
   byteSize,
   commandGroup,
-  countedListCommand,
   deleteCommand,
   integer,
   milliseconds,
@@ -39,6 +39,7 @@ import type { Context } from '../shared/context.ts';
 import { confirmRemoval, delayedField } from '../shared/delayed-look.ts';
 import { withFairness, withRateSetting } from '../shared/fairness.ts';
 import { updateGuarded, withGuard } from '../shared/guard-removals.ts';
+import { countedListCommand, printPage, withPaging } from '../shared/paging.ts';
 import { progressLines, runChanging } from '../shared/progress.ts';
 import { inEffect } from '../shared/settings-in-effect.ts';
 import { printErrorCounts, withErrorFlags } from './errors.ts';
@@ -74,16 +75,16 @@ export function addQueues(program: Command, context: Context): void {
   const queue = (name: string) => context.client.queue(name);
   countedListCommand(queues)
     .description('list queues')
-    .action(async ({ counts, ...options }) => {
-      const describe = (name: string) => optional(queue(name).describe());
-      const listed = counts
-        ? await listDescribed(context.client, options, describe)
-        : await Array.fromAsync(context.client.queues(options));
-      await context.list(
-        listed.map((one) => inEffect(context, one)),
-        'name type created=created_at settings ready unacknowledged members',
-      );
-    });
+    .action(({ counts, all, limit, ...selection }) =>
+      printPage(
+        context,
+        { all, limit },
+        {
+          load: (range) => queueRows(context, { ...selection, ...range }, counts),
+          print: 'name type created=created_at settings ready unacknowledged kept members',
+        },
+      ),
+    );
   withSettings(queues.command('create <queue>'))
     .description('create a queue unless it exists')
     .option('--max-priority <number>', 'deliver by priority, up to this one', integer)
@@ -130,6 +131,22 @@ export function addQueues(program: Command, context: Context): void {
     receive(context, queue(name), options),
   );
   addRemovals(queues, context);
+}
+
+async function queueRows(
+  context: Context,
+  range: ListOptions,
+  hasCounts: boolean,
+): Promise<readonly object[]> {
+  const { client } = context;
+  const queues = hasCounts
+    ? await listDescribed(client, range, (name) => optional(client.queue(name).describe()))
+    : await Array.fromAsync(client.queues(range));
+  if (context.options.json) return queues;
+  return queues.map((queue) => ({
+    ...inEffect(context, queue),
+    kept: isDescribed(queue) ? keptTotal(queue.kept) : undefined,
+  }));
 }
 
 /** A flag for one part of a setting keeps the other parts. */
@@ -239,11 +256,10 @@ function addRemovals(queues: Command, context: Context): void {
     .action((name, { remove, ...page }) =>
       get(context, name, { ...page, mode: remove ? 'remove' : 'peek' }),
     );
-  withKey(queues.command('dead <queue>'))
+  withPaging(withKey(queues.command('dead <queue>')))
     .description('list the dead messages that the queue has kept, and why they failed')
-    .option('--limit <count>', 'list at most this many', integer)
     .action((name, options) =>
-      listKept(context, { kept: context.client.queue(name).kept, kind: 'queue' }, options),
+      listKept(context, { source: context.client.queue(name), kind: 'queue' }, options),
     );
   withYes(withDeadSelection(queues.command('redrive <queue>')))
     .description('move dead letters back to the queues they died in, by default all')

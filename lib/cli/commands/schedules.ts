@@ -3,14 +3,9 @@
 import type { Command } from 'commander';
 import type { ScheduleEntry } from '../../client/connect.ts';
 import { timingText } from '../../reports/units.ts';
-import {
-  commandGroup,
-  deleteCommand,
-  listCommand,
-  numberOrText,
-  pairs,
-} from '../shared/arguments.ts';
+import { commandGroup, deleteCommand, numberOrText, pairs } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { listCommand, printPage } from '../shared/paging.ts';
 import { withDelayWarning } from '../shared/warn-first.ts';
 import { contentTypeOf } from './publish.ts';
 
@@ -25,13 +20,21 @@ export function addSchedules(program: Command, context: Context): void {
     context.print(context.options.json ? entry : { ...entry, next: entry.next.map(iso).join(' ') });
   listCommand(schedules)
     .description('list schedules')
-    .action(async (options) => {
-      const all = await Array.fromAsync(context.client.schedules(options));
-      await context.list(
-        context.options.json ? all : all.map(row),
-        'name destination timing state due last',
-      );
-    });
+    .action(({ all, limit, ...selection }) =>
+      printPage(
+        context,
+        { all, limit },
+        {
+          async load(range): Promise<readonly object[]> {
+            const entries = await Array.fromAsync(
+              context.client.schedules({ ...selection, ...range }),
+            );
+            return context.options.json ? entries : entries.map(row);
+          },
+          print: 'name destination timing state due last',
+        },
+      ),
+    );
   withDelayWarning(schedules.command('set <name> <body>'), context)
     .description('create or replace a schedule')
     .option('--stream <name>', 'publish to this stream')

@@ -17,18 +17,6 @@ export function commandGroup(program: Command, name: string, lines: readonly str
   });
 }
 
-export function listCommand(group: Command): Command {
-  return group
-    .command('list')
-    .alias('ls')
-    .option('--prefix <text>', 'only names that start with this')
-    .option('--limit <count>', 'list at most this many', integer);
-}
-
-export function countedListCommand(group: Command): Command {
-  return listCommand(group).option('--no-counts', 'omit the counts, which take a request for each');
-}
-
 export function deleteCommand(group: Command): Command {
   return group.command('delete').alias('rm').option('--if-exists', 'succeed if it does not exist');
 }
