@@ -20,6 +20,8 @@ export class LogError extends Error {
   readonly hint: string | undefined;
   /** Repeating the request could store messages twice, so whatever its code, the problem is a 409 and not retryable. */
   readonly isFinal: boolean;
+  /** The caller or the server's own stop has ended the request, so whatever its code, nothing has failed. */
+  readonly isCancelled: boolean;
 
   constructor(
     message: string,
@@ -29,6 +31,7 @@ export class LogError extends Error {
       readonly sideEffects?: SideEffects;
       readonly hint?: string | undefined;
       readonly isFinal?: boolean;
+      readonly isCancelled?: boolean;
       readonly cause?: unknown;
     },
   ) {
@@ -38,6 +41,7 @@ export class LogError extends Error {
     this.sideEffects = options.sideEffects ?? 'none';
     this.hint = options.hint;
     this.isFinal = options.isFinal ?? false;
+    this.isCancelled = options.isCancelled ?? false;
   }
 
   get messageWithHint(): string {

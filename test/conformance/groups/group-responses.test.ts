@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';
 import type { Ingress } from '../../../lib/protocols/http/shared/request.ts';
-import { type Answer, type LocalApi, readAnswer } from '../../support/api.ts';
+import { type Answer, createApi, type LocalApi, readAnswer } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import {
   declareGroup,
@@ -86,6 +86,20 @@ test('LR5: shutdown ends waiting receives with an empty response', async ({ api 
   const closing = api.close();
   expect(receivedIn(await waiting)).toMatchObject({ messages: [] });
   await closing;
+});
+
+test('LR5: a receive that a stop or its caller ends is no error in the log', async () => {
+  const api = createApi();
+  await createStream(api);
+  await declareGroup(api);
+  const aborted = await api.call(LINE, { body: {}, signal: AbortSignal.abort() });
+  const closing = api.close();
+  const refused = await api.call(LINE, { body: { wait: 20 } });
+  await closing;
+
+  for (const response of [aborted, refused])
+    expect(response.json()).toMatchObject({ status: 503, retryable: true });
+  expect(api.errors).toEqual([]);
 });
 
 test('LR5: a receive that is aborted before it runs claims nothing', async ({ api }) => {

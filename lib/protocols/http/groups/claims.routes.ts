@@ -295,6 +295,7 @@ async function receiveAndYield(
 function cancelled(): LogError {
   return new LogError('the request was cancelled or the service is shutting down; retry it', {
     code: 'unavailable',
+    isCancelled: true,
   });
 }
 

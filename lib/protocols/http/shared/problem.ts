@@ -36,9 +36,12 @@ export function describeProblem(
   request: { readonly id: string; readonly instance: string; readonly changes: boolean },
 ): Problem {
   if (error instanceof LogError) {
-    const { code, messageWithHint, sideEffects, hint, isFinal } = error;
+    const { code, messageWithHint, sideEffects, hint, isFinal, isCancelled } = error;
     const details = { ...error.details, ...(hint && { hint }) };
-    return problem({ code, detail: messageWithHint, sideEffects, details, isFinal }, request);
+    return problem(
+      { code, detail: messageWithHint, sideEffects, details, isFinal, isCancelled },
+      request,
+    );
   }
   if (error instanceof StoreError) {
     const detail =
@@ -77,6 +80,7 @@ function problem(
     readonly sideEffects: SideEffects;
     readonly details: { readonly [member: string]: unknown };
     readonly isFinal?: boolean;
+    readonly isCancelled?: boolean;
   },
   request: { readonly id: string; readonly instance: string },
 ): Problem {
@@ -85,7 +89,7 @@ function problem(
   return {
     status,
     code,
-    isServerError: status >= 500,
+    isServerError: status >= 500 && !error.isCancelled,
     sideEffects,
     ...((status === 503 || status === 429) && { retryAfterS: retryAfterSeconds(details) }),
     fields: {
