@@ -124,6 +124,8 @@ export interface Groups {
   rows(group: RowSource, query: RowQuery): Promise<readonly DeliveryRow[]>;
   /** The parked rows that are due first, by due time and then by offset. */
   dueRows(group: RowSource, limit: number, fromMs?: number): Promise<readonly DeliveryRow[]>;
+  /** The retries that are parked under the key with this hash, from the one that is due last. */
+  lastRetries(group: RowSource, limit: number, hash: number): Promise<readonly DeliveryRow[]>;
   /** Returns every requested lane, including those that were never written. A seek conflicts while any lane is in use. */
   lanes(group: GroupKey, indexes: readonly number[]): Promise<ReadonlyMap<number, Lane>>;
 

@@ -84,6 +84,11 @@ export function createReferenceGroups(streams: ReadonlyMap<string, StreamWithGro
       rowsOf(groupOf(key), 'parked')
         .sort((a, b) => a.dueMs - b.dueMs)
         .slice(0, limit),
+    lastRetries: async (key, limit, hash) =>
+      rowsOf(groupOf(key), 'parked')
+        .filter(({ owner }) => owner?.hash === hash)
+        .sort((a, b) => b.dueMs - a.dueMs || rowOffset(b) - rowOffset(a))
+        .slice(0, limit),
     lanes: async (key, indexes) =>
       new Map(
         indexes.map((index) => [

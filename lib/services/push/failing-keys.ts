@@ -1,5 +1,6 @@
 /** Names the keys whose calls keep failing, from the retries that they have waiting or in flight (SPEC PU33). */
 
+import type { RetryKey } from '../../core/fairness/lines.ts';
 import { retryKeysOf } from '../../core/fairness/retry-keys.ts';
 import { TOP_KEYS } from '../../core/fairness/standings.ts';
 import { type DeliveryRow, rowOffset } from '../../core/groups/delivery-row.ts';
@@ -10,6 +11,7 @@ import { runsOf } from '../../core/groups/offset-runs.ts';
 import type { LastError } from '../../core/push/push-status.ts';
 import { refusalsOf } from '../../core/push/refusals.ts';
 import { handlerPolicyOf } from '../../core/queues/default-wait.ts';
+import type { Groups, RowSource } from '../../ports/groups.ts';
 import { noneIfCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { retriesUnder } from '../fairness/key-retry-rows.ts';
@@ -29,7 +31,7 @@ export interface NamedKey {
 
 /** A key keeps failing if one of its messages has failed this often, or this many of them wait for a retry. */
 const KEEPS_FAILING = { failures: 3, messages: 20 };
-/** The retries that are read of each key. */
+/** The retries that are read from each end of a key's own. */
 const SAMPLE_ROWS = 8;
 
 /** Keys are part of the messages, so the caller needs `read`. The key that failed last comes first. */
@@ -38,7 +40,8 @@ export async function nameFailingKeys(
   { erring = [] }: PushState,
 ): Promise<readonly NamedKey[]> {
   const named = await inWaves(erring, (one) => keysOf(components, one).catch(noneIfCorrupt));
-  return firstOfEach(latestFirst(named.flat()), ({ key }) => key).slice(0, TOP_KEYS);
+  const byKey = Map.groupBy(named.flat(), ({ key }) => key);
+  return latestFirst([...byKey.values()].flatMap(joined)).slice(0, TOP_KEYS);
 }
 
 async function keysOf(components: Components, erring: ErringGroup): Promise<readonly NamedKey[]> {
@@ -49,15 +52,17 @@ async function keysOf(components: Components, erring: ErringGroup): Promise<read
     row.failures + refusalsOf(row) >= KEEPS_FAILING.failures ||
     (row.failures > 0 && (counts.get(row.owner?.hash ?? -1) ?? 0) >= KEEPS_FAILING.messages);
   const rows = await sampleRetries(components, group, view);
-  const failures = rows
-    .filter(keepsFailing)
-    .map((row) => ({ row, ...failureOf(view, row, erring) }));
   // A retry in the shared index does not say whose it is, so a few more are read than are named.
-  const candidates = firstOfEach(latestFirst(failures), ({ row }) => row.owner?.hash ?? row);
+  const owned = [...Map.groupBy(rows, (row) => row.owner?.hash ?? row).values()];
+  const candidates = latestFirst(
+    owned
+      .filter((own) => own.some(keepsFailing))
+      .flatMap((own) => joined(own.map((row) => failureOf(view, row, erring)))),
+  );
   const some = candidates.slice(0, 2 * TOP_KEYS);
   const keyOf = await components.messageKeys.of(group, runsOf(some.map(({ offset }) => offset)));
   const { stream } = group.reference;
-  return some.map(({ row: _row, ...failure }) => ({
+  return some.map((failure) => ({
     ...failure,
     key: keyOf(failure.offset) ?? null,
     stream,
@@ -65,19 +70,34 @@ async function keysOf(components: Components, erring: ErringGroup): Promise<read
   }));
 }
 
-/** The open retries, the first of the shared index, and the first of the keys that have the most. */
+/** The open retries, the first of the shared index, and some of the keys that have the most. */
 async function sampleRetries(
   { groups }: Components,
   { entry }: LoadedGroup,
   view: GroupView,
 ): Promise<readonly DeliveryRow[]> {
   const busiest = retryKeysOf(view.state).toSorted((a, b) => b.count - a.count);
-  const hashes = busiest.slice(0, TOP_KEYS).map(({ hash }) => hash);
-  const underKeys = await retriesUnder(groups, entry, { hashes, limit: SAMPLE_ROWS });
+  const underKeys = await inWaves(busiest.slice(0, TOP_KEYS), (key) =>
+    sampleKey(groups, entry, key),
+  );
   const { rows, parked = [] } = view;
-  return [...rows, ...(parked === 'stale' ? [] : parked), ...[...underKeys.values()].flat()]
+  return [...rows, ...(parked === 'stale' ? [] : parked), ...underKeys.flat()]
     .map((row) => ({ ...row, runs: retainedRuns(view, row.runs) }))
     .filter(({ state, runs }) => state === 'ready' && runs.length > 0);
+}
+
+/** A failure postpones a retry, so the latest is among those that are due last, or else is that of the key's newest message. */
+async function sampleKey(
+  groups: Groups,
+  source: RowSource,
+  { hash, sample }: RetryKey,
+): Promise<readonly DeliveryRow[]> {
+  const [first, last, newest] = await Promise.all([
+    retriesUnder(groups, source, { hashes: [hash], limit: SAMPLE_ROWS }),
+    groups.lastRetries(source, SAMPLE_ROWS, hash),
+    groups.rows(source, { kind: 'parked', from: sample, limit: 1 }),
+  ]);
+  return [...(first.get(hash) ?? []), ...last, ...newest];
 }
 
 /** A queue does not record when a message failed, so its times follow from the backoff. */
@@ -95,10 +115,16 @@ function failureOf({ settings, nowMs }: GroupView, row: DeliveryRow, { lastError
   };
 }
 
-function latestFirst<One extends Pick<NamedKey, 'lastError'>>(all: readonly One[]): readonly One[] {
-  return all.toSorted((a, b) => b.lastError.atMs - a.lastError.atMs);
+type Failure = Pick<NamedKey, 'offset' | 'sinceMs' | 'lastError'>;
+
+function latestFirst<One extends Failure>(all: readonly One[]): readonly One[] {
+  return all.toSorted((a, b) => b.lastError.atMs - a.lastError.atMs || b.offset - a.offset);
 }
 
-function firstOfEach<One>(all: readonly One[], idOf: (one: One) => unknown): readonly One[] {
-  return [...Map.groupBy(all, idOf).values()].flatMap((alike) => alike.slice(0, 1));
+/** The latest of one key's failures, with the time of the earliest. */
+function joined<One extends Failure>(failures: readonly One[]): readonly One[] {
+  const sinceMs = Math.min(...failures.map((one) => one.sinceMs));
+  return latestFirst(failures)
+    .slice(0, 1)
+    .map((latest) => ({ ...latest, sinceMs }));
 }

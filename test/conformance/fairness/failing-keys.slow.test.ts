@@ -206,6 +206,29 @@ describe.each(SOURCES)('$store', (source) => {
     },
   );
 
+  test('PU33: a key shows the error of its newest message, and fails since its first', async () => {
+    const push = await withFailedKey(source);
+    const [{ failing_since: since }] = (await push.status()).failing_keys;
+    push.handler = () => ({ ...FAILED, code: 'http_422' });
+    await push.send('x', 'bad');
+    await push.pass(1_000, 100);
+
+    expect((await push.status()).failing_keys).toMatchObject([
+      { key: 'x', offset: 60, failing_since: since, last_error: { code: 'http_422' } },
+    ]);
+  });
+
+  test('PU33: a key shows the error of an older message that has failed again', async () => {
+    const push = await withFailedKey(source);
+    push.handler = () => ({ ...FAILED, code: 'http_422' });
+    await push.request(`POST ${path}/retry`, { offsets: [30] });
+    await push.pass(25_000, 250);
+
+    expect((await push.status()).failing_keys).toMatchObject([
+      { key: 'x', offset: 30, last_error: { code: 'http_422' } },
+    ]);
+  });
+
   test('PU33: a key stays named while others succeed, until its messages are finished', async () => {
     const push = await withFailedKey(source);
     await push.send('a', 'good');

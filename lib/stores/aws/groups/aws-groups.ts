@@ -20,7 +20,7 @@ import { GroupCache } from './group-cache.ts';
 import { loadLanes } from './lane-item.ts';
 import { listGroupNames, listGroups, loadHolders } from './list-groups.ts';
 import { reportedUse, superStreamOf } from './partition-use.ts';
-import { loadDueRows, loadRows } from './row-item.ts';
+import { loadDueRows, loadLastRetries, loadRows } from './row-item.ts';
 import { seekGroup } from './seek-group.ts';
 
 export function createAwsGroups(context: AwsContext): Groups {
@@ -52,6 +52,8 @@ export function createAwsGroups(context: AwsContext): Groups {
       loadRows(context, groupId, { ...query, anchor: cache.anchorOf(asOf) }),
     dueRows: ({ groupId, asOf }, limit, fromMs = 0) =>
       loadDueRows(context, groupId, { limit, fromMs, anchor: cache.anchorOf(asOf) }),
+    lastRetries: ({ groupId, asOf }, limit, hash) =>
+      loadLastRetries(context, groupId, { limit, hash, anchor: cache.anchorOf(asOf) }),
     lanes: ({ groupId }, indexes) => loadLanes(context, groupId, indexes),
     async change(group, change) {
       const stream = await streamOf(group.streamId);

@@ -4,8 +4,12 @@
  */
 
 import { assert } from '../../../core/assert.ts';
-import type { DeliveryRow } from '../../../core/groups/delivery-row.ts';
-import { classOf, rowOffset } from '../../../core/groups/delivery-row.ts';
+import {
+  classOf,
+  type DeliveryRow,
+  KEY_RETRIES_FROM,
+  rowOffset,
+} from '../../../core/groups/delivery-row.ts';
 import type { GroupId } from '../../../core/groups/group.ts';
 import { type RowChange, rowKey } from '../../../core/groups/group-change.ts';
 import type { RowQuery } from '../../../ports/groups.ts';
@@ -108,9 +112,19 @@ export async function loadDueRows(
   });
 }
 
+export async function loadLastRetries(
+  context: TableContext,
+  id: GroupId,
+  { limit, hash, anchor }: Anchored & { readonly limit: number; readonly hash: number },
+): Promise<readonly DeliveryRow[]> {
+  const from = DUE_INDEX + timeText(KEY_RETRIES_FROM + hash);
+  return await queryRows(context, id, { from, to: `${from}~`, descending: true, limit, anchor });
+}
+
 interface KeyRange extends Anchored, Pick<RowQuery, 'limit' | 'isAtomic'> {
   readonly from: string;
   readonly to: string;
+  readonly descending?: boolean;
 }
 
 async function queryRows(

@@ -5,7 +5,7 @@
 
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { LRUCache } from 'lru-cache';
-import type { DeliveryRow } from '../../../core/groups/delivery-row.ts';
+import { type DeliveryRow, KEY_RETRIES_FROM } from '../../../core/groups/delivery-row.ts';
 import {
   type GroupId,
   type GroupName,
@@ -67,6 +67,7 @@ export class GroupTable {
   readonly #number: StatementSync;
   readonly #lane: StatementSync;
   readonly #dueRows: StatementSync;
+  readonly #lastRetries: StatementSync;
   /** By stored text. The next page usually has most of them again. */
   #lastDue = new Map<string, DeliveryRow>();
 
@@ -111,6 +112,9 @@ export class GroupTable {
     this.#dueRows =
       database.prepare(`SELECT content FROM delivery INDEXED BY parked_by_due WHERE consumer_group = ? AND kind = 'parked' AND content ->> 'dueMs' >= ?
        ORDER BY content ->> 'dueMs', content ->> 'retryMs', first LIMIT +?`);
+    this.#lastRetries =
+      database.prepare(`SELECT content FROM delivery INDEXED BY parked_by_due WHERE consumer_group = ? AND kind = 'parked' AND content ->> 'dueMs' = ?
+       ORDER BY content ->> 'retryMs' DESC, first DESC LIMIT +?`);
   }
 
   numberOf(id: string): number | undefined {
@@ -136,6 +140,11 @@ export class GroupTable {
     const rows = texts.map((text) => [text, this.#lastDue.get(text) ?? decodeRow(text)] as const);
     this.#lastDue = new Map(rows);
     return rows.map(([, row]) => row);
+  }
+
+  lastRetries(no: number, limit: number, hash: number): readonly DeliveryRow[] {
+    const rows = this.#lastRetries.all(no, KEY_RETRIES_FROM + hash, limit);
+    return rows.map((row) => decodeRow(textOf(row, 'content')));
   }
 
   byName(id: StreamId, name: GroupName): GroupRow | undefined {

@@ -28,6 +28,11 @@ export function createGroups(
   sync: SharedSync,
 ): Groups {
   const noOf = ({ groupId }: GroupKey) => groups.numberOf(groupId);
+  const readRows = <Row>(group: GroupKey, read: (no: number) => readonly Row[]) =>
+    guard.read(() => {
+      const no = noOf(group);
+      return no === undefined ? [] : read(no);
+    });
   const reviving = <Result>({ streamId }: GroupKey, writing: Promise<Result>) =>
     writing.finally(() => wakeUps.revived(streamId));
   return {
@@ -44,16 +49,9 @@ export function createGroups(
     saveSettings: (group, { settings, expected }) =>
       guard.write(() => writer.call('saveGroupSettings', group, settings, expected)),
     remove: (group) => guard.write(() => writer.call('removeGroup', group)),
-    rows: (group, query) =>
-      guard.read(() => {
-        const no = noOf(group);
-        return no === undefined ? [] : groups.rows(no, query);
-      }),
-    dueRows: (group, limit, fromMs) =>
-      guard.read(() => {
-        const no = noOf(group);
-        return no === undefined ? [] : groups.dueRows(no, limit, fromMs);
-      }),
+    rows: (group, query) => readRows(group, (no) => groups.rows(no, query)),
+    dueRows: (group, limit, fromMs) => readRows(group, (no) => groups.dueRows(no, limit, fromMs)),
+    lastRetries: (group, limit, hash) => readRows(group, (no) => groups.lastRetries(no, limit, hash)),
     lanes: (group, indexes) =>
       guard.read(() => {
         const no = noOf(group);
