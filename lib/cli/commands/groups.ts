@@ -69,7 +69,7 @@ export function addGroups(program: Command, context: Context): void {
     );
   async function infoOf(stream: string, name: string): Promise<GroupInfo> {
     const info = await group(stream, name).info();
-    return { ...info, depth: backlogOf(info) };
+    return context.options.json ? info : { ...info, depth: backlogOf(info) };
   }
 
   countedListCommand(groups)

@@ -48,6 +48,7 @@ describe.each(STORES)('a working member, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ committed: 7, inflight: 0, members: [] });
     expect(await group.describe()).toEqual({
       settings: expect.objectContaining({ mode: 'shared' }),
+      depth: 0,
       lag: { messages: 0, ms: 0 },
       ...{ ready: 0, inflight: 0, deferred: 0, dead: 0, dropped: 0, members: [] },
     });

@@ -84,6 +84,8 @@ describe.each(STORES)('group metrics, in %s', (store) => {
       `varve_group_dead${other} 0`,
       `varve_group_deferred${labels} 0`,
       `varve_group_deferred${other} 0`,
+      `varve_group_depth${labels} 9`,
+      `varve_group_depth${other} 0`,
       `varve_group_dropped${labels} 0`,
       `varve_group_dropped${other} 0`,
       `varve_group_held${labels} 0`,
