@@ -51,7 +51,8 @@ export function createGroups(
     remove: (group) => guard.write(() => writer.call('removeGroup', group)),
     rows: (group, query) => readRows(group, (no) => groups.rows(no, query)),
     dueRows: (group, limit, fromMs) => readRows(group, (no) => groups.dueRows(no, limit, fromMs)),
-    lastRetries: (group, limit, hash) => readRows(group, (no) => groups.lastRetries(no, limit, hash)),
+    lastRetries: (group, limit, hash) =>
+      readRows(group, (no) => groups.lastRetries(no, limit, hash)),
     lanes: (group, indexes) =>
       guard.read(() => {
         const no = noOf(group);
