@@ -8,9 +8,12 @@ export function keepFocus(): () => void {
   };
   const observer = new MutationObserver(() => {
     if (path[0]?.isConnected !== false || document.activeElement !== document.body) return;
-    const ancestor = path.find(({ isConnected }) => isConnected);
-    if (ancestor && !ancestor.hasAttribute('tabindex')) ancestor.tabIndex = -1;
-    ancestor?.focus({ preventScroll: true });
+    // A hidden ancestor does not take the focus.
+    for (const ancestor of path.filter(({ isConnected }) => isConnected)) {
+      if (!ancestor.hasAttribute('tabindex')) ancestor.tabIndex = -1;
+      ancestor.focus({ preventScroll: true });
+      if (document.activeElement === ancestor) return;
+    }
   });
   addEventListener('focusin', remember);
   observer.observe(document.body, { childList: true, subtree: true });

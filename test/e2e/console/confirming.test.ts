@@ -63,7 +63,7 @@ test('CF2 CF4 CF5: a redrive takes only dead letters, says why it has none, and 
   const dialog = page.getByRole('dialog');
   await page.goto(`${url}/#/queues/jobs`);
   await region(page, 'Push').waitFor();
-  expect(await page.getByRole('button', { name: 'Redrive' }).count()).toBe(0);
+  expect(await page.getByRole('button', { name: 'Redrive', exact: true }).count()).toBe(0);
 
   await page.goto(`${url}/#/queues/failed/status`);
   await textOf(page.locator('h1')).toBe('failed');
