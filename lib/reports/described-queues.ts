@@ -1,6 +1,5 @@
 /** Lists queues with their descriptions, in a request for each page (SPEC Q41). */
 import type { Client, ListedQueue, QueueInfo } from '../client/connect.ts';
-import type { ListOptions } from '../client/resources/resource.ts';
 import { loadEach } from './loading.ts';
 
 export function isDescribed(queue: ListedQueue): queue is QueueInfo {
@@ -10,7 +9,7 @@ export function isDescribed(queue: ListedQueue): queue is QueueInfo {
 /** A queue that the list has not counted is passed to `describe`, and stays as it is listed if that returns nothing. */
 export async function listDescribed(
   client: Client,
-  range: ListOptions,
+  range: { readonly prefix?: string; readonly limit?: number },
   describe: (name: string) => Promise<QueueInfo | undefined>,
 ): Promise<ListedQueue[]> {
   const listed = await Array.fromAsync(client.queues({ ...range, counts: true })).catch((error) =>

@@ -134,6 +134,29 @@ test('Q41: a list with counts writes nothing, also to an unused or overdue queue
   }
 });
 
+test('Q41: a list does not count the kept messages of an earlier queue of the same name', async () => {
+  const { api, client } = setUp();
+  const { queue_id: id } = await (await withKeptJobs(client)).describe();
+  // A deletion that was interrupted before it reached the keeping queue.
+  await api.components.catalog.remove('jobs', id);
+  await client.queue('jobs').declare();
+
+  const listed = await Array.fromAsync(client.queues({ counts: true }));
+  expect(listed.map(({ name, depth, kept }) => [name, depth, kept])).toEqual([
+    ['jobs', 0, undefined],
+    ['varve.dead.jobs', undefined, undefined],
+  ]);
+});
+
+test('Q41: a page with counts has at most 100 queues', async () => {
+  const { api, client } = setUp();
+  for (let at = 0; at < 101; at++) await client.queue(`q${at}`).declare();
+
+  const page = (await api.call('GET /v1/queues?counts=true&limit=1000')).json();
+  expect(page).toMatchObject({ items: { length: 100 }, has_more: true });
+  expect(await Array.fromAsync(client.queues({ counts: true }))).toHaveLength(101);
+});
+
 test('Q41 A5: a list counts only the queues that the caller may read', async () => {
   const { owner, run } = await scopedCli();
   await withKeptJobs(owner);
