@@ -1,6 +1,7 @@
 /** The messages that a queue or group has sent to its dead-letter queues, on the page of that source (SPEC MO17). */
 import type { VNode } from 'preact';
 import type { DeliveredMessage } from '../../client/connect.ts';
+import { HIDDEN_NAME } from '../../reports/dead-letter-text.ts';
 import { loadEach, optional } from '../../reports/loading.ts';
 import type { Letters as Counted } from '../../reports/source-state.ts';
 import {
@@ -15,7 +16,7 @@ import { maySee, PageLink, ScopesLink } from '../shared/access.tsx';
 import { Problem } from '../shared/layout.tsx';
 import { currentQuery } from '../shared/location.ts';
 import { cached, usePoll } from '../shared/polling.ts';
-import { client } from '../shared/session.ts';
+import { client, permits } from '../shared/session.ts';
 import { Letters, useLetters } from './letters.tsx';
 import { lastDeaths, mayReturn, RedriveLetters } from './redrive.tsx';
 
@@ -41,10 +42,12 @@ async function destinationsOf(settings: Props['settings']): Promise<readonly str
   if (route === undefined) return [];
   const { exchange } = route;
   if (!isDirect(route) && !maySee(exchange)) return [exchange];
-  return queuesOnRoute(
-    route,
-    await cached(`bindings ${exchange}`, () => loadBindings(client, exchange)),
-  );
+  const bindings = await cached(`bindings ${exchange}`, () => loadBindings(client, exchange));
+  const queues = queuesOnRoute(route, bindings);
+  // A list omits the bindings whose destinations the user may not see.
+  return queues.length === 0 && !isDirect(route) && permits.sight !== 'all'
+    ? [HIDDEN_NAME]
+    : queues;
 }
 
 async function holderOf(name: string): Promise<Holder | undefined> {
@@ -75,7 +78,8 @@ export function DeadLettered({ counted, ...source }: Props): VNode {
       <Problem error={error} />
       {data?.isPartial && (
         <p class="notice plain">
-          Dead letters go to a name that you may not see, so this page lacks them. <ScopesLink />
+          Dead letters can go to a name that you may not see, and this page lacks those.{' '}
+          <ScopesLink />
         </p>
       )}
       {holders?.map((holder) => (

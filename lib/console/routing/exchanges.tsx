@@ -189,7 +189,7 @@ function Bindings({ exchange, source }: { exchange: Exchange; source: string }):
             <Table
               rows={items}
               id={({ name }) => name}
-              empty="The exchange has no bindings."
+              empty={<NoneFound what="bindings" />}
               columns={[
                 [
                   'Destination',

@@ -38,7 +38,7 @@ test('an empty server shows how to publish, and names and content stay text', as
   await audit(page, 'empty');
 
   await act(page, 'Publish', {
-    Stream: MARKUP,
+    Destination: MARKUP,
     Body: MARKUP,
     Key: MARKUP,
     Headers: '{"<img>": "<img>"}',

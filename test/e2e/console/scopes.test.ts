@@ -116,7 +116,9 @@ test('MO16: a team’s user gets no link that would be refused, and leaves no ad
   site: { url, root, signIn },
 }) => {
   await root.policy('limits').set({ pattern: '^shop', definition: { 'max-length': 99 } });
-  await root.exchange('shop.events').declare({ type: 'fanout' });
+  await root.exchange('bank.rest').declare({ type: 'fanout' });
+  await root.exchange('shop.events').declare({ type: 'fanout', alternateExchange: 'bank.rest' });
+  await root.queue('shop.mail').declare({ deadLetterExchange: 'shop.events' });
   await root.exchange('shop.events').bind({ destination: 'bank.failed', destinationType: 'queue' });
   await root.schedule('daily').set({ queue: 'bank.failed', every: '1D', message: { text: 'a' } });
   await root.queue('shop.jobs').purge();
@@ -130,8 +132,10 @@ test('MO16: a team’s user gets no link that would be refused, and leaves no ad
   expect(await refusedLinks.count()).toBe(0);
   await page.goto(`${url}/#/exchanges/shop.events`);
   await textOf(region(page, 'Routes')).toContain('a name that you may not see');
-  await textOf(region(page, 'Bindings')).toContain('a name that you may not see');
+  await textOf(region(page, 'Bindings')).toContain('among the names that you may see');
   expect(await refusedLinks.count()).toBe(0);
+  await page.goto(`${url}/#/queues/shop.mail?key=acme`);
+  await textOf(main).toContain('can go to a name that you may not see');
 
   await follow(page, 'Schedules');
   await textOf(main).toContain('No schedules found among the names that you may see.');
