@@ -284,7 +284,7 @@ function addRemovals(queues: Command, context: Context): void {
         : discard(context, name, options),
     );
   withYes(refusingKey(queues.command('purge <queue>')))
-    .description('discard the waiting messages; only delete is sure to erase them')
+    .description('discard the waiting messages')
     .action(async (name, { yes }) => {
       await context.print(await confirmedPurge(context, { kind: 'queue', name, yes }));
       await mentionKept(context, name, 'discard');

@@ -60,7 +60,7 @@ describe('dropped data', () => {
     expect(await run(store)).toEqual(NOTHING);
   });
 
-  test('in the active segment is removed once that is sealed', async () => {
+  test('in the active segment loses its objects at once, and its items when that is sealed', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     const next = () => append(batchOfSize(10, 100), { timeMs: store.clock.nowMs() });
@@ -68,8 +68,7 @@ describe('dropped data', () => {
     await store.log.trim(STREAM_ID, 'next');
     await store.clock.advance(2 * HOUR_MS);
     await run(store);
-    // The active segment stays until it is sealed, although none of it is retained.
-    expect(store.objects.names()).toHaveLength(2);
+    expect(store.objects.names()).toEqual([]);
     await publish(store, next());
     await store.clock.advance(2 * HOUR_MS);
     await run(store);

@@ -1,65 +1,87 @@
-/** What a trim and a purge leave in the bucket, and the manual's commands that remove it. */
-import { afterEach, expect, test, vi } from 'vitest';
+/** What a trim and a purge leave in the bucket. */
+import { expect, test } from 'vitest';
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi } from '../../support/api.ts';
-import { runCli } from '../../support/cli.ts';
-import { guideBlock } from '../../support/guide-block.ts';
-import { createFetchApp } from '../../support/http/fetch-app.ts';
 import { ok } from '../../support/queues/queue-steps.ts';
 
 const HOUR_MS = 3_600_000;
 const STREAM = '/v1/streams/logs';
-const BUNDLE = /\/c\/\w+-\d+$/;
+const QUEUE = '/v1/queues/jobs';
 const REMOVED = 40;
 
-afterEach(() => vi.unstubAllGlobals());
-
-test.each([
-  { removal: 'purge', storage: 'standard', kept: [] },
-  { removal: 'trim', storage: 'standard', kept: ['kept'] },
-  { removal: 'trim', storage: 'express', kept: ['kept'] },
-])(
-  'T11 T13: a $removal leaves $storage messages in the bucket, until the stream is copied and deleted',
-  async ({ removal, storage, kept }) => {
-    const objects = createMemoryObjects();
-    const api = createApi({ store: 'aws', aws: { table: createMemoryTable(), objects } });
-    const app = createFetchApp(api.http);
-    vi.stubGlobal('fetch', (url, init) => app.fetch(new Request(url, init)));
-    async function maintainEvery(hours: number): Promise<void> {
-      for (let run = 0; run < 4; run++) {
-        await api.clock.advance(hours * HOUR_MS);
+function createStage() {
+  const objects = createMemoryObjects();
+  const api = createApi({ store: 'aws', aws: { table: createMemoryTable(), objects } });
+  return {
+    api,
+    async publish(path: string, texts: readonly string[]) {
+      for (const text of texts) await ok(api, `POST ${path}/messages`, { messages: [{ text }] });
+    },
+    async maintainFor(hours: number) {
+      for (let run = 0; run < hours; run++) {
+        await api.clock.advance(HOUR_MS);
         await api.maintain();
       }
-    }
-    async function namesWithSecrets(): Promise<string[]> {
-      const found: string[] = [];
-      for (const name of objects.names())
-        if (Buffer.from(await objects.get(name)).includes('secret')) found.push(name);
-      return found;
-    }
+    },
+    names: () => objects.names().filter((name) => /\/[cs]\//.test(name)),
+    async texts() {
+      const { messages } = await ok(api, `GET ${STREAM}/messages?from=first`);
+      return messages.map(({ text }) => text);
+    },
+  };
+}
 
+const secrets = new Array(REMOVED).fill('secret');
+
+test.each([
+  { storage: 'standard', hoursBefore: 0 },
+  { storage: 'express', hoursBefore: 0 },
+  { storage: 'express', hoursBefore: 1 },
+])(
+  'T11: the purge of a quiet $storage stream, $hoursBefore h after its publishes, deletes all its objects',
+  async ({ storage, hoursBefore }) => {
+    const { api, publish, maintainFor, names, texts } = createStage();
     await ok(api, `PUT ${STREAM}`, { storage_class: storage });
-    for (const text of [...new Array(REMOVED).fill('secret'), 'kept'])
-      await ok(api, `POST ${STREAM}/messages`, { messages: [{ text }] });
-    await ok(
-      api,
-      `POST ${STREAM}/${removal}`,
-      removal === 'trim' ? { before: REMOVED } : undefined,
-    );
-    await maintainEvery(15 * 24);
-    const left = objects.names();
-    expect(left).toContainEqual(expect.stringMatching(BUNDLE));
-    expect(await namesWithSecrets()).not.toEqual([]);
+    await publish(STREAM, secrets);
+    await maintainFor(hoursBefore);
+    await ok(api, `POST ${STREAM}/purge`);
+    await maintainFor(3);
+    expect(names()).toEqual([]);
 
-    for (const command of guideBlock('docs/reference/retention.md', 'erase').split(' &&\n'))
-      expect(
-        await runCli(command.replace('varve ', ''), { env: { VARVE_URL: 'http://127.0.0.1:1' } }),
-      ).toMatchObject({ code: 0 });
-    await maintainEvery(1);
-    expect(objects.names().filter((name) => left.includes(name))).toEqual([]);
-    expect(await namesWithSecrets()).toEqual([]);
-    const { messages } = await ok(api, `GET ${STREAM}-kept/messages?from=0`);
-    expect(messages.map(({ text }) => text)).toEqual(kept);
+    await publish(STREAM, ['later']);
+    expect(await texts()).toEqual(['later']);
+  },
+);
+
+test('T11: the purge of a queue deletes all its objects', async () => {
+  const { api, publish, maintainFor, names } = createStage();
+  await ok(api, `PUT ${QUEUE}`, {});
+  await publish(QUEUE, secrets);
+  await maintainFor(1);
+  expect(names()).not.toEqual([]);
+  await ok(api, `POST ${QUEUE}/purge`);
+  await maintainFor(3);
+  expect(names()).toEqual([]);
+});
+
+test.each([0, 3])(
+  'T11: a segment that ends %i h after a purge is packed without the purged messages',
+  async (hours) => {
+    const { api, publish, maintainFor, names, texts } = createStage();
+    await ok(api, `PUT ${STREAM}`, { segment_max_age: '1m' });
+    await publish(STREAM, [...secrets, 'raced']);
+    await ok(api, `POST ${STREAM}/purge?before=${REMOVED}`);
+    await maintainFor(hours);
+    await api.clock.advance(61_000);
+    await publish(STREAM, ['later']);
+    await maintainFor(5);
+
+    const { segments } = await ok(api, `GET ${STREAM}/segments`);
+    expect(segments[0]).toMatchObject({ state: 'packed', objects: [{ start: REMOVED }] });
+    // The other object is the chunk of the active segment.
+    expect(names()).toHaveLength(2);
+    expect(names()).toContain(segments[0].objects[0].name);
+    expect(await texts()).toEqual(['raced', 'later']);
   },
 );

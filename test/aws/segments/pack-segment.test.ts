@@ -203,3 +203,15 @@ test('P1: a piece of tiny messages ends before its index outgrows the cache of a
   const ends = objectsOf(store, 'pieces').map((name) => parseSegmentObjectName(name)?.end);
   expect(ends.toSorted()).toEqual([64 * 8_192, 65 * 8_192]);
 });
+
+test('T11: a trim deletes the pieces that it has emptied, and keeps the one that it ends in', async () => {
+  const store = openMemoryAws({ packing: { pieceBytes: 1_000_000, pieceObjectsMax: 3 } });
+  await publishSegments(store, 10, { inSegment: 9 });
+  await packAll(store);
+  await store.log.trim(STREAM_ID, at(4));
+  await collectAll(store);
+
+  const starts = objectsOf(store, 'pieces').map((name) => parseSegmentObjectName(name)?.first);
+  expect(starts).toEqual([3, 6]);
+  expect(await walk(store.another(), 1)).toEqual(everyOffset(10).slice(4));
+});

@@ -142,12 +142,12 @@ const REMOVALS = {
     await client.stream('s').purge();
     await client.stream('s').publish({ text: 'later' });
   },
-  async 'a purged queue that gets further messages'(client, api) {
+  async 'a purged queue that was just checked, and gets further messages'(client, api) {
     await client.queue('q').declare();
     await client.queue('q').publish(largeMessage('gone'));
+    await checkQueues(api);
     await client.queue('q').purge();
     await client.queue('q').publish({ text: 'later' });
-    await checkQueues(api);
   },
 };
 

@@ -6,6 +6,7 @@ const REMOVE = 'lib/stores/aws/segments/remove-packed.ts';
 const COLLECT = 'lib/stores/aws/segments/collect-objects.ts';
 const PIECES = 'lib/stores/aws/collection/unneeded-pieces.ts';
 const SOURCE = 'lib/stores/aws/read/find-source.ts';
+const SCAN = 'lib/stores/aws/collection/scan-index.ts';
 const READ = 'lib/stores/aws/read/read-chunks.ts';
 
 const MAY_GO = 'const mayGo = packedMs !== undefined && packedMs <= agedMs && end <= tail.base;';
@@ -66,7 +67,13 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
     what: 'marks a segment as packed after its first piece',
     scenario: 'packing',
     seedsMax: 1_000,
-    patches: [{ file: PACK, find: 'isLast: end === segment.end', replace: 'isLast: end > 0' }],
+    patches: [
+      {
+        file: PACK,
+        find: 'isLast: end === segment.end }); if (hasKeys)',
+        replace: 'isLast: end > 0 }); if (hasKeys)',
+      },
+    ],
   },
   {
     name: 'remove-unpacked',
@@ -140,6 +147,46 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
         file: PIECES,
         find: 'segment?.pieces.some(',
         replace: 'segment?.packedMs && segment.pieces.some(',
+      },
+    ],
+  },
+  {
+    name: 'collect-partly-dropped',
+    what: 'collects an object of which only some messages are dropped',
+    scenario: 'history',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: SCAN,
+        find: '(ref) => isRetained(ref, tail)',
+        replace: '(ref) => ref.base >= tail.first',
+      },
+    ],
+  },
+  {
+    name: 'keep-dropped-chunks',
+    what: 'keeps the dropped chunks of a segment that is active or partly retained',
+    scenario: 'history',
+    seedsMax: 1_000,
+    patches: [{ file: SCAN, find: '(ref) => isRetained(ref, tail)', replace: '() => true' }],
+  },
+  {
+    name: 'pack-dropped',
+    what: 'needs the dropped chunks of a segment to pack it',
+    scenario: 'history',
+    seedsMax: 1_000,
+    patches: [{ file: PACK, find: 'droppedEnd > packedEnd(segment)', replace: 'false' }],
+  },
+  {
+    name: 'pack-from-first',
+    what: 'skips to the first retained offset, although that is inside a chunk',
+    scenario: 'history',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: PACK,
+        find: 'Math.min(end, segment.end)',
+        replace: 'Math.min(tail.first, segment.end)',
       },
     ],
   },

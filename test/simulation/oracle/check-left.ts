@@ -2,6 +2,7 @@
 
 import { planRetention } from '../../../lib/core/log/retention.ts';
 import { GRACE_MS } from '../../../lib/stores/aws/streams/horizon.ts';
+import { placeRefs } from '../../../lib/stores/aws/streams/placed-refs.ts';
 import type { Tail } from '../../../lib/stores/aws/streams/tail-item.ts';
 import { compareBytes, formatUlid, ulidTimeMs } from '../../../lib/stores/format/ulid.ts';
 import { neededWork, settingsInForce } from './check-due.ts';
@@ -39,11 +40,11 @@ function checkRetention(incarnation: Incarnation, tail: Tail, nowMs: number): vo
   demand(dropBelow === undefined, 'KEPT_FOREVER', () => `up to ${dropBelow} of ${tail.first}`);
 }
 
-/** Checks only objects of sealed commits: an uncommitted upload may remain until the next deletion. */
-function checkUnneeded(incarnation: Incarnation, { refs, base, horizon }: Tail): void {
+/** Checks only objects of sealed or dropped commits: an uncommitted upload may remain until the next deletion. */
+function checkUnneeded(incarnation: Incarnation, { refs, base, first, horizon }: Tail): void {
   const { index, log, objects, sealedEnd = 0 } = incarnation;
-  const first = [...index.keys()].sort((a, b) => a - b)[0];
-  const left = first === undefined ? refs : (index.get(first)?.refs ?? []);
+  const lowest = [...index.keys()].filter((at) => at >= first).sort((a, b) => a - b)[0];
+  const left = lowest === undefined ? refs : (index.get(lowest)?.refs ?? []);
   // Collection scans up to this time, because ids increase with offsets except for slow commits.
   const upToMs = Math.max(...left.map(({ ulid }) => ulidTimeMs(ulid))) + GRACE_MS;
   // Clock skew beyond the grace period also reorders ids, which happens only in simulated runs.
@@ -51,10 +52,10 @@ function checkUnneeded(incarnation: Incarnation, { refs, base, horizon }: Tail):
     log.commits.every(
       (later) => later.base < end || ulidTimeMs(ulid) < ulidTimeMs(later.ulid) + GRACE_MS,
     );
-  const named = new Set([...index.values()].flatMap((item) => item.refs).map(ulidText));
+  const named = new Set(retainedRefs(incarnation, first).map(ulidText));
   const extra = log.commits.filter(
     (commit) =>
-      commit.end <= Math.min(sealedEnd, base) &&
+      commit.end <= Math.max(Math.min(sealedEnd, base), first) &&
       objects.has(ulidText(commit)) &&
       !named.has(ulidText(commit)) &&
       isInOrder(commit) &&
@@ -63,6 +64,11 @@ function checkUnneeded(incarnation: Incarnation, { refs, base, horizon }: Tail):
       (left.length === 0 || ulidTimeMs(commit.ulid) < upToMs),
   );
   demand(extra.length === 0, 'OBJECT_FOREVER', () => `of offset ${extra[0]?.base}`);
+}
+
+function retainedRefs({ index }: Incarnation, first: number) {
+  const refs = [...index.values()].flatMap((item) => placeRefs(item, item.refs));
+  return refs.filter(({ end }) => end > first);
 }
 
 function ulidText({ ulid }: { readonly ulid: Parameters<typeof formatUlid>[0] }): string {
@@ -96,12 +102,15 @@ function checkLive(incarnation: Incarnation, tail: Tail): void {
   const below = [...index.keys()].filter((base) => base < sealedEnd);
   demand(below.length === 0, 'INDEX_ITEM_FOREVER', () => `${below} below ${sealedEnd}`);
 
-  const needed = [...index.values()].flatMap(({ refs }) => refs.map(ulidText));
+  const needed = retainedRefs(incarnation, tail.first).map(ulidText);
   const extra = [...objects.keys(), ...incarnation.bundles.values().map(ulidText)].filter(
     (ulid) => !needed.includes(ulid),
   );
   demand(extra.length === 0, 'OBJECT_FOREVER', () => extra.join());
-  const named = [...segments.values()].flatMap((segment) => segment.pieces.map(ulidText));
+  const named = [...segments.values()]
+    .flatMap((segment) => segment.pieces)
+    .filter(({ end }) => end > tail.first)
+    .map(ulidText);
   const drafted = (incarnation.drafts ?? [])
     .filter(({ base }) => base >= Math.max(tail.first, sealedEnd))
     .map(ulidText);

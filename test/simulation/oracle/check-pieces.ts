@@ -1,4 +1,4 @@
-/** Checks that a segment's pieces exist and contain exactly the published messages. */
+/** Checks that a segment's retained pieces exist and contain exactly the published messages. */
 import type { PlacedPiece, SealedSegment } from '../../../lib/stores/aws/segments/segment-item.ts';
 import {
   decodeSegmentBlock,
@@ -20,6 +20,7 @@ export function checkPieces(incarnation: Incarnation, { first, pieces }: SealedS
     demand(piece.base === at && piece.end > at, 'PIECES_WRONG', what);
     at = piece.end;
     const stored = incarnation.pieces.get(name);
+    if (stored === undefined && piece.end <= incarnation.tail.first) continue;
     if (stored === undefined) throw new Violation('DANGLING_PIECE', what());
     if (incarnation.rightPieces.has(name)) continue;
     checkPiece(incarnation, piece, stored);

@@ -87,7 +87,7 @@ export const retentionRoutes: readonly Route[] = [
     tag: 'Retention',
     summary: 'Trim a stream',
     description:
-      'Immediately drops all messages below `before`; storage is reclaimed later, by segment. An offset at or below the first retained one changes nothing. An offset past the tail gets 400.',
+      'Immediately drops all messages below `before`; storage is reclaimed later. An offset at or below the first retained one changes nothing. An offset past the tail gets 400.',
     body: jsonBody(() => z.strictObject({ before: offsetValue('The first offset to keep.') }), {
       example: { before: 1 },
     }),

@@ -3,7 +3,7 @@ import { compareBytes, ulidTimeMs } from '../../format/ulid.ts';
 import { PAGE_ITEMS } from '../segments/step-budget.ts';
 import { indexPartition, offsetSortKey } from '../shared/table-key.ts';
 import { keyOf } from '../shared/transaction-visibility.ts';
-import type { PlacedRef } from '../streams/placed-refs.ts';
+import { isRetained, type PlacedRef } from '../streams/placed-refs.ts';
 import { placedRefs } from '../streams/stream-index.ts';
 import type { IndexSpan, Settled } from './collection-state.ts';
 import type { CollectionStep } from './collection-step.ts';
@@ -47,13 +47,13 @@ function addGapBelow({ pass, tail }: CollectionStep, end: number): void {
   if (from < end) pass.gaps.push({ from, end });
 }
 
-/** The refs are contiguous. They need no span if all their ids are too new for this pass. */
+/** The refs are contiguous. They need no span if each is dropped, or has an id that is too new for this pass. */
 export function addSpan(step: CollectionStep, refs: readonly PlacedRef[]): void {
-  const { pass, state, chunksUpTo } = step;
+  const { tail, pass, state, chunksUpTo } = step;
   const ids = new IdSet();
   let oldestMs = Number.POSITIVE_INFINITY;
   let newestMs = 0;
-  for (const { ulid, base, end } of refs) {
+  for (const { ulid, base, end } of refs.filter((ref) => isRetained(ref, tail))) {
     const isSettled = base < pass.settled.end;
     if (isSettled) addUnpacked(pass.settled, { base, end });
     if (base < (state.settled?.end ?? 0)) pass.settledRefs++;

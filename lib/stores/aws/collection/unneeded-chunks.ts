@@ -1,7 +1,7 @@
-/** Finds the listed chunks that no ref names. It reads only the spans of the index that could have their ids. */
+/** Finds the listed chunks that no retained ref names. It reads only the spans of the index that could have their ids. */
 import { type Ulid, ulidTimeMs } from '../../format/ulid.ts';
 import { PAGE_ITEMS } from '../segments/step-budget.ts';
-import { placeRefs } from '../streams/placed-refs.ts';
+import { isRetained, type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
 import { indexRefs } from '../streams/stream-index.ts';
 import type { StreamLoader } from '../streams/stream-loader.ts';
 import type { IndexSpan } from './collection-state.ts';
@@ -45,8 +45,8 @@ async function readSpans(step: CollectionStep, spans: readonly IndexSpan[]): Pro
     if (span.refs > allowed) continue;
     const ids = new IdSet();
     let count = 0;
-    for await (const ulid of idsOf(step, span)) {
-      ids.add(ulid);
+    for await (const ref of refsOf(step, span)) {
+      if (isRetained(ref, step.tail)) ids.add(ref.ulid);
       if (++count > allowed) break;
     }
     allowed -= count;
@@ -55,8 +55,11 @@ async function readSpans(step: CollectionStep, spans: readonly IndexSpan[]): Pro
   }
 }
 
-async function* idsOf({ context, tail }: CollectionStep, span: IndexSpan): AsyncGenerator<Ulid> {
+async function* refsOf(
+  { context, tail }: CollectionStep,
+  span: IndexSpan,
+): AsyncGenerator<PlacedRef> {
   const range = { from: span.base, end: Math.min(span.end, tail.base), pageSize: PAGE_ITEMS };
-  for await (const { ulid } of indexRefs(context.table, tail.streamId, range)) yield ulid;
-  for (const { ulid, base } of placeRefs(tail, tail.refs)) if (base < span.end) yield ulid;
+  yield* indexRefs(context.table, tail.streamId, range);
+  yield* placeRefs(tail, tail.refs).filter(({ base }) => base < span.end);
 }

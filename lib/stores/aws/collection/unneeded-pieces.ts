@@ -1,8 +1,9 @@
-/** Finds the listed pieces and drafts that nothing refers to. A name has its offsets, which lead to its segment. */
+/** Finds the listed pieces and drafts that are dropped, or that nothing refers to. A name has its offsets, which lead to its segment. */
 import type { SegmentObjectKey } from '../../format/object-key.ts';
 import { isSameUlid } from '../../format/ulid.ts';
 import { isNeeded, loadDrafts } from '../segments/draft-list.ts';
 import { packedEnd, type SealedSegment } from '../segments/segment-item.ts';
+import { isRetained } from '../streams/placed-refs.ts';
 import { reportUnlessDropped } from './check-coverage.ts';
 import type { CollectionStep } from './collection-step.ts';
 
@@ -16,7 +17,8 @@ export async function unneededPieces<Piece extends SegmentObjectKey>(
   for (const piece of listed) {
     const segment = await step.segments.holding(piece.first);
     highestEnd = Math.max(highestEnd, segment?.pieces.at(-1)?.end ?? 0);
-    if (segment?.pieces.some(({ ulid }) => isSameUlid(ulid, piece.ulid))) continue;
+    const isRecorded = segment?.pieces.some(({ ulid }) => isSameUlid(ulid, piece.ulid));
+    if (isRecorded && isRetained(piece, tail)) continue;
     if (!(await mayBeOnlyCopy(step, piece, segment))) unrecorded.push(piece);
   }
   if (unrecorded.length === 0) return unrecorded;

@@ -15,7 +15,7 @@ import { allEnded } from '../shared/slots.ts';
 import type { Table } from '../shared/table.ts';
 import { expressCursorKey, expressKey, expressPartitions } from '../shared/table-key.ts';
 import { horizonAt } from '../streams/horizon.ts';
-import { type Bundle, placeRefs } from '../streams/placed-refs.ts';
+import { type Bundle, isRetained, placeRefs } from '../streams/placed-refs.ts';
 import { indexRefs, refsBefore } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { BUNDLES_PER_BATCH, FLUSH_LAG_MS, loadBundled, putBundle } from './bundle.ts';
@@ -102,10 +102,10 @@ async function flushBatch(
   { bundles, end }: { readonly bundles: readonly Bundle[]; readonly end: number },
 ): Promise<void> {
   const { table } = context;
-  // A stream keeps its dropped chunks, because only a whole segment can be packed.
   const stream = await context.streams.cachedById(streamId);
-  const settled = stream?.settings.queue ? stream.tail.first : 0;
-  const needed = bundles.filter((bundle) => bundle.end > settled);
+  const needed = bundles.filter(
+    (bundle) => stream === undefined || isRetained(bundle, stream.tail),
+  );
   const known = await loadBundled(table, streamId, bundles);
   await allEnded(
     bundles.map(async (bundle) => {

@@ -11,6 +11,8 @@ import { mintUlid } from '../publish/mint-ulid.ts';
 import { bytesValue, listValue, numberValue } from '../shared/attribute.ts';
 import { controlKey } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
+import { isRetained } from '../streams/placed-refs.ts';
+import { refsBefore } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { buildPiece, PIECE_MESSAGES_MAX, planRefs, sizeOf } from './build-piece.ts';
 import { loadDrafts } from './draft-list.ts';
@@ -43,10 +45,39 @@ export async function packPiece(
   segment: SealedSegment,
 ): Promise<PackOutcome> {
   const { streamId } = stream.tail;
+  const droppedEnd = await endOfDroppedRefs(context, stream, segment);
+  if (droppedEnd > packedEnd(segment))
+    return await skipTo(context, stream, { segment, end: droppedEnd });
   const drafts = await draftsOfPiece(context, streamId, segment);
   const outcome = await packFrom(context, stream, { segment, drafts });
   const needsChunks = outcome.kind === 'incomplete' && drafts.length > 0;
   return needsChunks ? await packFrom(context, stream, { segment, drafts: [] }) : outcome;
+}
+
+/** The end of the segment's refs that have no retained message, or its packed end if that is not lower. */
+async function endOfDroppedRefs(
+  { table }: AwsContext,
+  { tail }: CachedStream,
+  segment: SealedSegment,
+): Promise<number> {
+  const from = packedEnd(segment);
+  if (tail.first <= from) return from;
+  const refs = await refsBefore(table, tail.streamId, tail.first);
+  const end = refs.find((ref) => isRetained(ref, tail))?.base ?? from;
+  return Math.min(end, segment.end);
+}
+
+/** Records a piece without an object for dropped messages. Their chunks may be gone, and must not be copied. */
+async function skipTo(
+  context: AwsContext,
+  { tail: { streamId, horizon } }: CachedStream,
+  { segment, end }: { readonly segment: SealedSegment; readonly end: number },
+): Promise<PackOutcome> {
+  const count = end - packedEnd(segment);
+  // The smallest size that a piece's ref can state.
+  const piece = { ulid: mintUlid(context, horizon), count, bytes: 1, indexStart: 0 };
+  await storePiece(context, streamId, { segment, piece, isLast: end === segment.end });
+  return { kind: 'packed', end };
 }
 
 /** The contiguous drafts from the segment's packed end on. With them, each chunk is fetched only once. */
@@ -82,7 +113,7 @@ async function packFrom(
       refs,
       bytesMax: context.packing.pieceBytes * context.memoryShare,
     });
-    // Defensive: a chunk is missing only if another process packed it, or the segment and its item were dropped.
+    // A chunk is missing if it is lost, or was packed or dropped after the tail was read.
     if (built.failedAt !== undefined || built.piece === undefined)
       return { kind: 'incomplete', at: built.failedAt ?? from };
     const { bytes, indexStart, end, hasKeys } = built.piece;

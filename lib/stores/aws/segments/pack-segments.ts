@@ -154,10 +154,9 @@ async function packFrom(
     const isPacked = segment === undefined || segment.packedMs !== undefined;
     if (isPacked) packedTo = found.end;
     isComplete &&= isPacked;
-    // Defensive: a segment stays incomplete only if it was dropped concurrently.
     if (isComplete) await advancePackedEnd(context, streamId, found.end);
   }
-  if (isComplete || (await isOvertaken(context, stream))) return { packedTo };
+  if (isComplete) return { packedTo };
   return { packedTo, againMs: context.clock.nowMs() + GRACE_MS };
 }
 
@@ -196,12 +195,6 @@ async function packOne(
     segment = await loadSegment(context, stream.tail.streamId, segment.first);
   }
   return { segment, pieces, isBudgetSpent: false };
-}
-
-/** A concurrent drop can explain missing input. Readers report real loss. */
-async function isOvertaken({ streams }: AwsContext, { tail }: CachedStream): Promise<boolean> {
-  const now = await streams.loadById(tail.streamId);
-  return now === undefined || now.tail.first > tail.first;
 }
 
 async function loadSegment(

@@ -36,11 +36,11 @@ export async function removeUnneeded(context: AwsContext, stream: CachedStream):
  */
 async function lastUnneeded(
   { table, clock }: AwsContext,
-  { tail: { streamId, refs } }: CachedStream,
+  { tail: { streamId, first, refs } }: CachedStream,
   packedEnd: number,
 ): Promise<Ulid> {
   const agedMs = clock.nowMs() - GRACE_MS;
-  const indexed = await firstRefs(table, streamId, packedEnd);
+  const indexed = await firstRefs(table, streamId, Math.max(first, packedEnd));
   const left = indexed.length > 0 ? indexed : refs;
   if (left.length === 0) return horizonAt(agedMs);
   const mintedMs = Math.max(...left.map(({ ulid }) => ulidTimeMs(ulid)));

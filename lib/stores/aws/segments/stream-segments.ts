@@ -10,7 +10,7 @@ import type { Table } from '../shared/table.ts';
 import { controlKey, offsetSortKey, segmentPartition } from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
 import { loadAnchor, type TableContext } from '../shared/transaction-visibility.ts';
-import { type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
+import { isRetained, type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
 import { contiguousRefs } from '../streams/stream-index.ts';
 import type { Tail } from '../streams/tail-item.ts';
 import { withRef } from './seal-segments.ts';
@@ -87,7 +87,7 @@ export async function* retainedSegments(
   for await (const segment of sealedSegments(table, tail.streamId, from)) {
     // This segment opened after the tail was read.
     if (segment.first >= tail.next) return;
-    yield entryOfSealed(tail.streamId, segment);
+    yield entryOfSealed(tail, segment);
     sealed = segment;
   }
   for (const entry of await unsealedSegments(table, tail, sealed)) {
@@ -97,8 +97,10 @@ export async function* retainedSegments(
 
 type Sealed = Pick<SealedSegment, 'end' | 'bytesThrough'>;
 
-function entryOfSealed(streamId: StreamId, segment: SealedSegment): SegmentEntry {
-  const { pieces, packedMs, bytes: logicalBytes, bytesThrough, lastTimeMs } = segment;
+function entryOfSealed(tail: Tail, segment: SealedSegment): SegmentEntry {
+  const { streamId } = tail;
+  const { packedMs, bytes: logicalBytes, bytesThrough, lastTimeMs } = segment;
+  const pieces = segment.pieces.filter((piece) => isRetained(piece, tail));
   return {
     first: offset(segment.first),
     end: offset(segment.end),

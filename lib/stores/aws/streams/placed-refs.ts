@@ -52,6 +52,14 @@ export function placeRefs(
   });
 }
 
+/** Whether a ref, bundle or piece has a retained message. Otherwise its object is not needed (PROTOCOL R7). */
+export function isRetained(
+  { end }: Pick<PlacedRef, 'end'>,
+  { first }: Pick<Tail, 'first'>,
+): boolean {
+  return end > first;
+}
+
 export function lastTimeMs({ timeBelowMs, timeMs }: PlacedRef): number {
   return Math.max(timeBelowMs, timeMs);
 }
