@@ -6,7 +6,10 @@ import type { GroupView } from '../groups/group-view.ts';
 import { countOf } from '../groups/offset-runs.ts';
 import type { Line, Turns } from './lines.ts';
 
-/** Only turns deliver the rows of lines, so they outlast the setting until none is left (SPEC K7). */
+/**
+ * Whether the keys take turns. That outlasts the setting until no row of a line is left, because only turns deliver
+ * those (SPEC K7).
+ */
 export function takesTurns({ settings, state }: Pick<GroupView, 'settings' | 'state'>): boolean {
   return settings.fairness === 'key' || state.totals.inLines > 0;
 }
@@ -20,12 +23,15 @@ export function linesOf({ state }: Pick<GroupView, 'state'>): readonly Line[] {
   return state.turns?.lines ?? [];
 }
 
-/** For a caller that reads the first parked row. That is exact, while a line may still record a message that was removed. */
+/**
+ * The state without its lines, for a caller that reads the first parked row. That row is exact, while a line may still
+ * record a message that was removed.
+ */
 export function withoutLines({ turns: _, ...state }: GroupState): GroupState {
   return state;
 }
 
-/** The value for a group's structure. */
+/** The `turns` of a change that stores these lines, or null if there are none. */
 export function turnsOf(
   { state }: GroupView,
   lines: readonly Line[],

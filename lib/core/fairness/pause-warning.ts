@@ -25,7 +25,10 @@ export function hasKeyless(view: GroupView, leased: OffsetRuns): boolean {
   return linesOf(view).some(({ hash, runs }) => hash === NO_KEY && common(runs, leased).length > 0);
 }
 
-/** No message quotes the delay, so that a worker can report each of them once. */
+/**
+ * The warning for a pause that will not work as meant, if any. No warning quotes the delay, so that a worker can report
+ * each of them once.
+ */
 export function pauseWarningOf(
   { pausesKey, delayMs }: Failure,
   { fairness }: Fairness,

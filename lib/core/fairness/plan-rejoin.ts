@@ -1,6 +1,6 @@
 /**
- * A release, or a removal of the messages around them, leaves a queue's messages in rows, of which only the first few
- * take turns. Those without a delivery become new messages again, so that a scan finds all their keys (SPEC K4).
+ * Turns a queue's undelivered messages in rows into new messages again, so that a scan finds all their keys (SPEC K4).
+ * A release, or a removal of the messages around them, leaves them in rows, of which only the first few take turns.
  */
 import { withRuns } from '../groups/delivery-row.ts';
 import { type GroupChange, rowChanges } from '../groups/group-change.ts';
@@ -11,7 +11,10 @@ import { isUntried, linesOf, turnsOf } from './group-lines.ts';
 import { GAPS_MAX } from './plan-scan.ts';
 import { RETRIES_MAX, standingsOf, unreadFresh } from './standings.ts';
 
-/** Not for a group, whose `committed` has passed its rows. */
+/**
+ * Moves some undelivered messages of a queue from their row to the unscanned offsets. A group cannot do that, because
+ * its `committed` has passed its rows.
+ */
 export function planRejoin(view: GroupView): GroupChange | undefined {
   const { settings, state } = view;
   if (!settings.queue || settings.fairness !== 'key' || state.lanes) return undefined;

@@ -16,7 +16,7 @@ export interface GroupBefore {
 }
 
 export interface ChangeContext {
-  /** One element, or one for each partition. */
+  /** The group before the change, or each partition's group. */
   readonly before: readonly GroupBefore[];
   /** Whether the caller may read the group's counts. */
   readonly showsCounts: boolean;
@@ -31,7 +31,10 @@ export function changeWarnings(after: GroupSettings, context: ChangeContext): re
   ];
 }
 
-/** The times of one rate mean nothing under another, even an equivalent one. */
+/**
+ * Warns if the change ends the pauses of keys. The times of one rate mean nothing under another, even an equivalent
+ * one.
+ */
 export function pauseWarnings(
   after: Pick<GroupSettings, 'fairness' | 'ratePerKey'>,
   { before, showsCounts, nowMs }: ChangeContext,
@@ -83,7 +86,10 @@ function selectionOf({ text = '{}', match, matchUnfiltered }: GroupFilter): Mess
   return parsed.kind === 'ok' ? parsed.filter : { match, parts: [], matchUnfiltered };
 }
 
-/** Taken as a key, a pattern matches another only if that one has a wildcard wherever it does. */
+/**
+ * Whether the new patterns may match routing keys that the old ones did not. Taken as a key, a pattern matches another
+ * only if that one has a wildcard wherever it does.
+ */
 function areWiderGlobs(after: readonly string[], before: readonly string[]): boolean {
   return after.length === 0 ? before.length > 0 : !after.every(globMatcher(before));
 }

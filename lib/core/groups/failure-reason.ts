@@ -15,14 +15,14 @@ export interface HandlerError {
 export interface Explanation {
   readonly reason: string;
   readonly error?: HandlerError | undefined;
-  /** A worker wrote the reason, although it reads like one of the service's own (SPEC S23). */
+  /** Set if a worker wrote the reason, although it reads like one of the service's own (SPEC S23). */
   readonly isLookalike?: boolean | undefined;
 }
 
 export const ERROR_TYPE_BYTES_MAX = 100;
 export const FUNCTION_ERROR = 'function_error';
 const REASON_BYTES_MAX = 255;
-/** A noncharacter, which Unicode reserves for internal use. */
+/** Separates the parts of a stored reason. It is a noncharacter, which Unicode reserves for internal use. */
 const SEPARATOR = '\uffff';
 export const TIMEOUT = 'timeout';
 /** The stored reason of a timeout that counts as a crash (SPEC S22). No other reason has an error that is all empty. */
@@ -36,15 +36,19 @@ export function isServiceReason(reason: string): boolean {
   return SERVICE_REASON.test(reason);
 }
 
-/** Workers pass on their error text, and rejecting it would leave the messages in flight (SPEC IN14). */
+/**
+ * Cuts a reason to the size that can be stored. Workers pass on their error text, and rejecting it would leave the
+ * messages in flight (SPEC IN14).
+ */
 export function truncatedReason(reason: string, bytesMax = REASON_BYTES_MAX): string {
   const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(bytesMax));
   return reason.slice(0, read).toWellFormed().replaceAll(SEPARATOR, '\ufffd');
 }
 
 /**
- * Each text must have passed {@link truncatedReason}. A lookalike is repeated as the error's message, which a worker
- * cannot set beside a reason. Its stored text so differs from the service's, in a form that earlier releases read.
+ * Joins a reason and its error into the stored text. Each part must have passed {@link truncatedReason}. A lookalike is
+ * repeated as the error's message, which a worker cannot set beside a reason. Its stored text so differs from the
+ * service's, in a form that earlier releases read.
  */
 export function storedReason({ reason, error = {}, isLookalike }: Explanation): string {
   const fields = [
@@ -81,7 +85,7 @@ export function errorTypeOf({ reason, error }: Explanation): string {
   return error?.type || reason;
 }
 
-/** Programs from before workers and URLs reported a type select their failures by the reason. */
+/** Whether a selection by this error type includes the failure. Its reason matches too, unless that is `function_error`. */
 export function hasErrorType(failure: Explanation, type: string): boolean {
   return type === errorTypeOf(failure) || (type === failure.reason && type !== FUNCTION_ERROR);
 }

@@ -21,7 +21,7 @@ import { droppedCount } from './plan-drops.ts';
 export interface GroupCounts {
   readonly committed: Offset;
   readonly claimed: Offset;
-  /** Retained messages from the committed offset on. */
+  /** The number of retained messages from the committed offset on. */
   readonly lag: number;
   /** Messages awaiting redelivery, whether or not they are due. Includes those of expired claims. */
   readonly ready: number;
@@ -39,15 +39,15 @@ export interface GroupCounts {
 /** The retained messages in rows that a view does not hold. */
 export interface ColdCounts {
   readonly parked: number;
-  /** Those of the parked messages that wait for their key's turn. */
+  /** The number of parked messages that wait in lines for their key's turn. */
   readonly inLines?: number;
   readonly dead: number;
-  /** Removed messages that are still in such rows. */
+  /** The number of messages that were removed from the stream, but are still in parked or dead rows. */
   readonly dropped?: number;
   readonly oldestParked?: Offset | undefined;
 }
 
-/** Every lane in use must be loaded. */
+/** Counts a group's messages by their state. Every lane in use must be loaded. */
 export function countGroup(view: GroupView, cold: ColdCounts): GroupCounts {
   const { state, first, next } = view;
   const views = allViews(view);

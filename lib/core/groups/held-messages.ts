@@ -1,12 +1,12 @@
 /**
- * Under `on_failure: hold`, a dead message keeps its place in the order, like a retry that is never due (SPEC S25).
- * Nothing is stored for this but the dead rows, which receives then read.
+ * Finds the messages that dead ones hold back. Under `on_failure: hold`, a dead message keeps its place in the order,
+ * like a retry that is never due (SPEC S25). Nothing is stored for this but the dead rows, which receives then read.
  */
 import { countOfRows, runsOfRows } from './delivery-row.ts';
 import { type GroupView, retainedRuns } from './group-view.ts';
 import { firstOf, NO_OFFSETS, type OffsetRuns } from './offset-runs.ts';
 
-/** Bounds the dead rows that a receive reads. This many dead messages hold back every key. */
+/** The number of dead messages that holds back every key. It bounds the dead rows that a receive reads. */
 export const HELD_MAX = 1_000;
 
 /** Whether deliveries depend on the dead rows. */

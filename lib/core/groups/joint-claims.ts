@@ -46,7 +46,7 @@ export function allowsJointClaims(view: GroupView): boolean {
 
 const FRESH_CLAIM = { ofRows: false, expiries: 0 };
 
-/** The view must satisfy {@link allowsJointClaims}. */
+/** Collects receives into one change. The view must satisfy {@link allowsJointClaims}. */
 export class JointClaims {
   readonly #view: GroupView;
   readonly #members: Map<string, Member>;
@@ -70,8 +70,8 @@ export class JointClaims {
   }
 
   /**
-   * Returns undefined, changing nothing, if the receive must be planned by itself. `read` is called last, and returns
-   * whether the receiver can be given all the messages in [first, end).
+   * Adds a receive, and returns its claim. Returns undefined, changing nothing, if the receive must be planned by
+   * itself. `read` is called last, and returns whether the receiver can be given all the messages in [first, end).
    */
   add(
     { receiver, settlement }: JointReceive,
@@ -108,7 +108,7 @@ export class JointClaims {
     return { claim, closed };
   }
 
-  /** Undefined if no receive was added. */
+  /** The change for all added receives, or undefined if there is none. */
   change(): GroupChange | undefined {
     const view = this.#view;
     const created = this.#created;

@@ -5,10 +5,10 @@
 import type { Offset } from '../log/ids.ts';
 import { type OffsetRuns, offsetsOf, runsOf } from './offset-runs.ts';
 
-/** Returns undefined for a message without a key. */
+/** Looks up the key of the message at an offset. Returns undefined for a message without a key. */
 export type KeyOf = (at: Offset) => string | undefined;
 
-/** Under stream order, every message counts as having this key (SPEC S24). */
+/** The key that every message counts as having under stream order (SPEC S24). */
 export const STREAM_KEY = '';
 
 export interface KeyOrderInput {
@@ -19,7 +19,7 @@ export interface KeyOrderInput {
   /** Candidates for delivery. May overlap `open`. */
   readonly candidates: OffsetRuns;
   readonly max: number;
-  /** The deliverable messages will be cut into concurrent calls of this size, so a key must stay within one. */
+  /** The size of the concurrent calls into which the deliverable messages will be cut. A key must stay within one call. */
   readonly callSize?: number | undefined;
   readonly keyOf: KeyOf;
 }
@@ -30,6 +30,7 @@ export interface OrderedMessages {
   readonly blocked: OffsetRuns;
 }
 
+/** Splits the candidates into those that may be delivered now, and those that must wait for their key. */
 export function inKeyOrder(input: KeyOrderInput): OrderedMessages {
   const { out, open, candidates, max, callSize = max, keyOf } = input;
   const busy = keysOf(out, keyOf);
@@ -90,7 +91,7 @@ function keysOf(runs: OffsetRuns, keyOf: KeyOf): Set<string> {
   return new Set(offsetsByKey(runs, keyOf).keys());
 }
 
-/** Each list is ascending. */
+/** Groups offsets by the keys of their messages. Each list is ascending. */
 export function offsetsByKey(runs: OffsetRuns, keyOf: KeyOf): ReadonlyMap<string, Offset[]> {
   const byKey = new Map<string, Offset[]>();
   for (const at of offsetsOf(runs)) {

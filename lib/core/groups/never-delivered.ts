@@ -30,7 +30,7 @@ function isUnstarted(claim: Claim): boolean {
   return isReleased(claim) && claim.expiries === 0;
 }
 
-/** A redrive resets the counters of a row, but keeps its history. */
+/** The row's messages that never had an attempt. It checks the history too, because a redrive resets only the counters. */
 function unattemptedOf(row: DeliveryRow, { outbox }: GroupState): OffsetRuns {
   const hasHistory = partsOfRow(row).some(({ history }) => history.length > 0);
   if (attemptOf(row, 0) > 1 || row.delays > 0 || hasHistory) return NO_OFFSETS;

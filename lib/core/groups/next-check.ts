@@ -7,10 +7,16 @@ import type { GroupView } from './group-view.ts';
 /** The delay before the schedule takes over unfinished dead letters, and between attempts to reclaim storage. */
 export const FOLLOW_UP_MS = 5_000;
 
-/** Bounds how long a long lease postpones the follow-up of its settlements. */
+/**
+ * The longest time until a claim is checked. It bounds how long a long lease postpones the follow-up of its
+ * settlements.
+ */
 const CLAIM_CHECK_MS = 30_000;
 
-/** Schedule keys have 48 bits. A later deadline is scheduled again after a year. */
+/**
+ * How far ahead a check can be scheduled, since schedule keys have 48 bits. A later deadline is scheduled again after a
+ * year.
+ */
 const AHEAD_MS_MAX = 365 * 86_400_000;
 
 type Scheduled = Pick<GroupView, 'settings' | 'state' | 'nowMs'>;
@@ -44,12 +50,15 @@ export function nextTimerMs({ lanes = [], queue }: Scheduled['state']): number {
   );
 }
 
-/** Null means no check. */
+/** The time to store for a check that is due at `dueMs`, or null for no check. */
 export function scheduleTime(dueMs: number, nowMs: number): number | null {
   return Number.isFinite(dueMs) ? Math.min(dueMs, nowMs + AHEAD_MS_MAX) : null;
 }
 
-/** Under a minute, so that each period of an alarm has a report. */
+/**
+ * The longest wait before a failed check is repeated. It is under a minute, so that each period of an alarm has a
+ * report.
+ */
 const RETRY_MS_MAX = 30_000;
 
 /**

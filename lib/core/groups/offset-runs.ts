@@ -14,12 +14,12 @@ export type OffsetRuns = readonly Run[];
 
 export const NO_OFFSETS: OffsetRuns = [];
 
-/** [first, end); empty when end is not above first. */
+/** The set of the offsets [first, end). It is empty when `end` is not above `first`. */
 export function runOf(first: number, end: number): OffsetRuns {
   return end > first ? [{ first: offset(first), count: end - first }] : NO_OFFSETS;
 }
 
-/** Accepts any order and duplicates. */
+/** The set of these offsets, which may be in any order and have duplicates. */
 export function runsOf(offsets: readonly number[]): OffsetRuns {
   const builder = new RunsBuilder();
   for (const one of offsets.toSorted((a, b) => a - b)) builder.add(one, one + 1);
@@ -72,7 +72,10 @@ function findRunIndex(runs: OffsetRuns, target: number, from = 0): number {
   return low;
 }
 
-/** Accepts unsorted and overlapping runs. Merges their ascending stretches, which is several times faster than sorting. */
+/**
+ * The union of lists of runs, which may be unsorted and overlap. It merges their ascending stretches, which is several
+ * times faster than sorting.
+ */
 export function unionOf(...sets: readonly (readonly Run[])[]): OffsetRuns {
   const stretches: OffsetRuns[] = [];
   let builder = new RunsBuilder();
@@ -91,7 +94,7 @@ export function unionOf(...sets: readonly (readonly Run[])[]): OffsetRuns {
   return unionOfAll(stretches);
 }
 
-/** The result shares the runs that need no merging. */
+/** The union of offset sets. The result shares the runs that need no merging. */
 export function unionOfAll(sets: readonly OffsetRuns[]): OffsetRuns {
   return sets.length === 0 ? NO_OFFSETS : mergeAll(sets, 0, sets.length);
 }
@@ -153,7 +156,10 @@ function isWithinOneRun(runs: OffsetRuns, others: OffsetRuns): boolean {
   return other.first <= first && endOfRuns(runs) <= endOf(other);
 }
 
-/** Compares only the bounds. Most sets that the planners compare are far apart, and some have thousands of runs. */
+/**
+ * Whether the bounds of two sets overlap. Most sets that the planners compare are far apart, and some have thousands of
+ * runs.
+ */
 function mayOverlap(a: OffsetRuns, b: OffsetRuns): boolean {
   return (firstOf(a) ?? Infinity) < endOfRuns(b) && (firstOf(b) ?? Infinity) < endOfRuns(a);
 }
@@ -184,21 +190,21 @@ export function equalRuns(a: OffsetRuns, b: OffsetRuns): boolean {
   return a.every(({ first, count }, at) => first === b[at]?.first && count === b[at]?.count);
 }
 
-/** Ranges must be added in ascending order. */
+/** Builds an offset set from ranges, which must be added in ascending order. */
 class RunsBuilder {
   readonly #runs: Run[] = [];
-  /** The open run, which later ranges may extend. */
+  /** The start of the open run, which later ranges may extend. */
   #first = 0;
   #end = -1;
   #same: Run | undefined;
 
-  /** Ends the building. */
+  /** The finished set. No range may be added afterwards. */
   get runs(): OffsetRuns {
     this.#close();
     return this.#runs;
   }
 
-  /** [first, end), which may be empty. `same` is a run of exactly that range, which saves creating one. */
+  /** Adds the offsets [first, end), which may be none. `same` is a run of exactly that range, which saves creating one. */
   add(first: number, end: number, same?: Run): void {
     if (end <= first) return;
     assert(first >= this.#first, 'a range starts below the previous run');

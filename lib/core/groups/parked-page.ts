@@ -15,10 +15,10 @@ import type { GroupSettings } from './group.ts';
 import { type RowChange, totalsAfter, touchesRows, unchangedRows } from './group-change.ts';
 import { type GroupState, type RowTotals, sharedParked } from './group-state.ts';
 
-/** Parking or unparking a row writes three items. */
+/** The most rows that one write parks or unparks. Each takes three items of the transaction. */
 export const PARKED_PAGE = 28;
 
-/** `stale` if it must be read again. */
+/** The first rows of the shared index, or `stale` if they must be read again. */
 export type ParkedPage = readonly DeliveryRow[] | 'stale';
 
 interface PagedGroup {
@@ -40,7 +40,10 @@ export function parkedAfter(group: PagedGroup, changes: readonly RowChange[]): P
   return settings.queue ? rankedAfter(group, parked, changes) : 'stale';
 }
 
-/** Undefined if few rows are still known, or if a queue's rows are parked by rank. `totals` are those after the change. */
+/**
+ * The page after a change, for rows that are parked by due time. It is undefined if few rows are still known, or if a
+ * queue's rows are parked by rank. `totals` are those after the change.
+ */
 export function pageAfter(
   page: readonly DeliveryRow[],
   changes: readonly RowChange[],
@@ -61,7 +64,10 @@ function isParkedByRank(row: DeliveryRow): boolean {
   return row.rank !== undefined && !isQueueRetry(row);
 }
 
-/** A queue needs only the first parked row to keep its order, so it can unpark and claim in one write. */
+/**
+ * The page after a change, for a queue's rows that are parked by rank. A queue needs only the first parked row to keep
+ * its order, so it can unpark and claim in one write.
+ */
 function rankedAfter(
   { state, nowMs }: PagedGroup,
   page: readonly DeliveryRow[],

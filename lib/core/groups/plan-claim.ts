@@ -49,7 +49,7 @@ import { shortHash } from './short-hash.ts';
 
 export interface PlannedClaim {
   readonly change: GroupChange;
-  /** Undefined when none of the scanned messages is deliverable. */
+  /** The new claim. It is undefined when none of the scanned messages is deliverable. */
   readonly claim?: Claim;
 }
 
@@ -57,7 +57,7 @@ export interface ClaimContext {
   readonly view: GroupView;
   readonly receiver: Receiver;
   readonly member: Member;
-  /** Set when the group orders by key. */
+  /** Looks up a message's key. It is set when the group orders by key. */
   readonly keyOf?: KeyOf;
 }
 
@@ -66,7 +66,7 @@ export function planRowClaim(context: ClaimContext, taken: OffsetRuns): PlannedC
   return { claim, change: claimChange(context, claim, {}) };
 }
 
-/** Claims new messages that `structure` takes out of their lines' waiting ones. */
+/** Claims new messages from lines. `structure` has the change that takes them out of the waiting ones. */
 export function planTurnClaim(
   context: ClaimContext,
   taken: OffsetRuns,
@@ -95,7 +95,7 @@ export function planTakeover(
 }
 
 export interface ScannedRange {
-  /** Defaults to the first unscanned offset. */
+  /** The offset at which the scan began. It defaults to the first unscanned one. */
   readonly from?: number;
   /** The offsets in [claimed, passedTo) that match the group's filters. */
   readonly matched: OffsetRuns;
@@ -130,16 +130,22 @@ export function planFreshClaim(
   };
 }
 
-/** A key gets rows of its own if it has this share of a scan's blocked messages. */
+/** The share of a scan's blocked messages at which a key gets rows of its own. */
 const BUSY_KEY_SHARE = 1 / 8;
-/** So does a key with this many waiting messages. The shared rows of 64 such keys then stay below `DEFERRED_MAX`. */
+/**
+ * The number of waiting messages at which a key gets rows of its own. The shared rows of 64 smaller keys then stay
+ * below `DEFERRED_MAX`.
+ */
 const BUSY_KEY_MESSAGES = 128;
-/** Each takes one row of the scan's write. */
+/** The most keys that get rows of their own in one scan. Each takes one row of the scan's write. */
 const BUSY_KEYS_MAX = 64;
-/** A key's last row is extended up to this size, because each extension rewrites it. */
+/** The number of runs up to which a key's last row is extended. Each extension rewrites it. */
 const KEY_ROW_RUNS_MAX = 256;
 
-/** Evenly spread keys share a row, or a claim's row limit would cap the number of keys in it. */
+/**
+ * Puts the messages that wait for their key into deferred rows. Evenly spread keys share a row, or a claim's row limit
+ * would cap the number of keys in it.
+ */
 function deferMessages(view: GroupView, blocked: OffsetRuns, keyOf: KeyOf): readonly RowChange[] {
   const deferred = {
     ...FRESH,

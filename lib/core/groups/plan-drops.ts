@@ -74,13 +74,16 @@ export function withDrop(
   };
 }
 
-/** The sizes of these messages are unknown, so a queue that has counted them rebuilds its index. */
+/**
+ * A queue's state without dropped messages. Their sizes are unknown, so a queue that has counted them rebuilds its
+ * index.
+ */
 function withoutDropped(queue: QueueState, runs: OffsetRuns): QueueState {
   const wasCounted = queue.bytes > 0 && belowOffset(runs, queue.indexed).length > 0;
   return { ...queue, ...(wasCounted && REBUILD), offered: without(queue.offered, runs) };
 }
 
-/** {@link withDrop} for the gap that a read of these messages ran into. */
+/** Counts the messages that a read found to be in a gap, as {@link withDrop} does. */
 export function withGap(
   view: GroupView,
   change: GroupChange,
@@ -116,7 +119,7 @@ export function planDrops(view: GroupView): DropPlan | undefined {
   };
 }
 
-/** The messages of a claim of rows are counted with their rows, in the next step. */
+/** Takes removed messages out of expired claims. Those of a claim of rows are counted with their rows, in the next step. */
 function dropFromClaims(view: GroupView, claims: readonly Claim[]): DropPlan {
   const removed = runOf(0, view.first);
   const change = planWhatFits(claims, (some) => {
@@ -146,7 +149,7 @@ export function gapOf({ first }: GroupView, runs: OffsetRuns): { readonly gap?: 
   };
 }
 
-/** Outside a receive, the gap is stored until a member can be told. */
+/** Stores a plan's gap in the group until a member can be told. It is for changes outside a receive. */
 export function withStoredGap({ state }: GroupView, { change, gap }: DropPlan): GroupChange {
   if (gap === undefined || change.structure === undefined) return change;
   return { ...change, structure: { ...change.structure, gap: joinGaps(state.gap, gap) } };
@@ -163,7 +166,10 @@ export function joinGaps(earlier: Gap | undefined, later: Gap): Gap {
   };
 }
 
-/** Includes removed messages that no write has counted yet, except those in parked and dead rows. */
+/**
+ * The number of dropped messages. It includes removed ones that no write has counted yet, except those in parked and
+ * dead rows.
+ */
 export function droppedCount(view: GroupView): number {
   const uncounted = allViews(view).map((one) => {
     const claims = [...one.state.claims.values()];

@@ -11,16 +11,22 @@ import { lanesOfMember } from './plan-lanes.ts';
 import { moveRows, nextStructure, requeueExpired } from './plan-maintenance.ts';
 import { renumbered } from './plan-receive.ts';
 
-/** Each claim may write several rows, and all must fit in one transaction. */
+/**
+ * The most single-message claims that one write of a departure ends. Each may write several rows, and all must fit in
+ * one transaction.
+ */
 const SINGLES_MAX = 20;
 
 export type LeaveStep =
   | { readonly kind: 'leave'; readonly change: GroupChange }
-  /** The claims exceed one write. Apply this change and plan again. */
+  /** A step for a member whose claims exceed one write. Apply this change and plan again. */
   | { readonly kind: 'release'; readonly change: GroupChange }
   | { readonly kind: 'unknown' };
 
-/** The lanes of {@link lanesOfMember} must be loaded. `isUnstarted`: the member has started none of its messages. */
+/**
+ * Plans the next step of a member's departure. The lanes of {@link lanesOfMember} must be loaded. `isUnstarted` says
+ * that the member has started none of its messages.
+ */
 export function planLeave(view: GroupView, key: string, isUnstarted = false): LeaveStep {
   const [, index] = lanesOfMember(view.state, key);
   const departure = { key, isUnstarted };

@@ -10,19 +10,19 @@ import { nextStructure } from './plan-maintenance.ts';
 import { parkNewRows } from './plan-parking.ts';
 import { planMoves, type RowMove } from './row-moves.ts';
 
-/** An empty selection matches all messages. */
+/** Selects failed messages. An empty selection matches all. */
 export interface FailureSelection {
   readonly runs?: OffsetRuns;
   readonly reason?: string | undefined;
   readonly errorType?: string | undefined;
-  /** Spares the messages that died after this time. */
+  /** The latest time of death to select, which spares the messages that died later. */
   readonly deadByMs?: number | undefined;
 }
 
 export interface RedriveSelection extends FailureSelection {
-  /** Finishes the messages instead. */
+  /** Set to finish the messages instead of redriving them. */
   readonly discards?: boolean;
-  /** Only counts them. */
+  /** Set to count the messages without changing them. */
   readonly isDryRun?: boolean | undefined;
 }
 
@@ -32,10 +32,13 @@ export interface PlannedRedrive {
   readonly runs: OffsetRuns;
 }
 
-/** Redriving a row can delete it, write its remainder and create a parked row with its index entry. */
+/**
+ * The most dead rows that one write redrives. For each, it can delete the row, write its remainder, and create a parked
+ * row with its index entry.
+ */
 export const REDRIVEN_ROWS_MAX = Math.floor(ROW_CHANGES_MAX / 4);
 
-/** `dead` has at most {@link REDRIVEN_ROWS_MAX} rows. */
+/** Plans the redrive or discard of the selected messages. `dead` has at most {@link REDRIVEN_ROWS_MAX} rows. */
 export function planRedrive(
   dead: readonly DeliveryRow[],
   selection: RedriveSelection,

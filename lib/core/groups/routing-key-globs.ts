@@ -4,9 +4,9 @@
  */
 import { quote } from '../quote.ts';
 
-/** Every pattern may be tested against every scanned message. */
+/** The most patterns of a group. Each may be tested against every scanned message. */
 export const GLOBS_MAX = 100;
-/** The AMQP 0.9.1 routing key limit, plus space for wildcards. */
+/** The longest pattern: the AMQP 0.9.1 limit for a routing key, plus space for wildcards. */
 export const GLOB_BYTES_MAX = 511;
 
 /** Returns the sorted, distinct patterns, or an error message. */
@@ -28,7 +28,10 @@ export function parseGlobs(value: unknown): readonly string[] | string {
 
 export type RoutingKeyMatcher = (routingKey: string | undefined) => boolean;
 
-/** An empty list matches everything. Otherwise a message without a routing key never matches. */
+/**
+ * Builds the test of routing keys against patterns. An empty list matches everything. Otherwise a message without a
+ * routing key never matches.
+ */
 export function globMatcher(globs: readonly string[]): RoutingKeyMatcher {
   if (globs.length === 0) return () => true;
   const parts = globs.map((glob) => glob.split('*'));
@@ -36,7 +39,10 @@ export function globMatcher(globs: readonly string[]): RoutingKeyMatcher {
     routingKey !== undefined && parts.some((pieces) => matchesPieces(pieces, routingKey));
 }
 
-/** Takes the earliest match of each literal, which leaves the most text for the rest and avoids backtracking. */
+/**
+ * Whether the text matches a pattern, given as the literals between its wildcards. It takes the earliest match of each,
+ * which leaves the most text for the rest and avoids backtracking.
+ */
 export function matchesPieces(pieces: readonly string[], text: string): boolean {
   const [head = '', ...rest] = pieces;
   const tail = rest.pop();

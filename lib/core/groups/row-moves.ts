@@ -18,7 +18,7 @@ import { belowOffset, common, type OffsetRuns, unionOf, without } from './offset
 /** A state transition for a set of messages. */
 export interface RowMove {
   readonly runs: OffsetRuns;
-  /** Absent when the messages are finished and need no row. */
+  /** Gives the messages' new state from their history. It is absent when they are finished and need no row. */
   readonly becomes?: (past: DeliveryHistory) => Moved;
 }
 
@@ -27,7 +27,10 @@ export interface Moved extends DeliveryHistory, Pick<DeliveryRow, 'isParked'> {
   readonly dueMs: number;
 }
 
-/** The moves must be disjoint, and `rows` must include every row that they touch. */
+/**
+ * The row changes that carry out these moves. The moves must be disjoint, and `rows` must include every row that they
+ * touch.
+ */
 export function planMoves(
   rows: readonly DeliveryRow[],
   moves: readonly RowMove[],

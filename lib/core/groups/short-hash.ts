@@ -11,7 +11,7 @@ export function shortHash(text: string): string {
   return hex(lane(text, SEEDS[0])) + hex(lane(text, SEEDS[1]));
 }
 
-/** Several times faster than `toString(16)` of the whole word. */
+/** Formats a 32-bit word as eight hex digits, several times faster than `toString(16)`. */
 function hex(word: number): string {
   return `${HEX[word >>> 24]}${HEX[(word >>> 16) & 0xff]}${HEX[(word >>> 8) & 0xff]}${HEX[word & 0xff]}`;
 }

@@ -11,7 +11,7 @@ import {
 } from './group-view.ts';
 import { belowOffset, firstOf } from './offset-runs.ts';
 
-/** A queue orders its rows by rank instead. */
+/** Whether the group delivers strictly by offset. A queue orders its rows by rank instead. */
 export function isOffsetOrdered({ mode, ordering, queue }: GroupSettings): boolean {
   return mode === 'single_active' && ordering === 'none' && queue === undefined;
 }

@@ -9,10 +9,14 @@ import {
 import { type GroupSettings, inFlightMaxOf, isSerial } from '../groups/group.ts';
 import type { CallResult, PushTarget } from './target.ts';
 
+/** What a runner has learned about the size of call that its handler can take. */
 export interface Growth {
   /** The batch size that the handler has finished in time. */
   readonly size: number;
-  /** No call grows until this many messages have been sent in small calls, which then include those of a failed one. */
+  /**
+   * The number of messages to send in small calls before one may grow again. It covers those of a grown call that
+   * failed.
+   */
   readonly suspects: number;
 }
 
@@ -29,7 +33,7 @@ interface SizedCall {
 interface Demand {
   readonly settings: GroupSettings;
   readonly concurrency: number;
-  /** The messages that wait for a call. */
+  /** The number of messages that wait for a call. */
   readonly backlog: number;
 }
 
@@ -38,13 +42,19 @@ export function batchSizeOf({ batchSize }: PushTarget): number {
   return batchSize ?? PUSH_BATCH_SIZE_DEFAULT;
 }
 
-/** Turns and priorities need small calls. A window and a rate were chosen for calls of a known size. */
+/**
+ * Whether the target's calls may grow. Fair delivery and priorities need small calls, and a window or a rate was chosen
+ * for calls of a known size.
+ */
 export function allowsGrowth(target: PushTarget, { fairness, queue }: GroupSettings): boolean {
   if (target.batchSize !== undefined || target.batchWindowMs > 0 || target.rate) return false;
   return fairness !== 'key' && !queue?.maxPriority;
 }
 
-/** Spreads the backlog and `max_in_flight` over the slots, so that growth leaves none of them idle. */
+/**
+ * The size of the next call. It spreads the backlog and `max_in_flight` over the concurrent calls, so that growth
+ * leaves none of them idle.
+ */
 export function grownSizeOf({ size }: Growth, { settings, concurrency, backlog }: Demand): number {
   const slots = isSerial(settings) ? 1 : concurrency;
   const share = Math.min(Math.ceil(backlog / slots), Math.floor(inFlightMaxOf(settings) / slots));

@@ -1,6 +1,6 @@
 /** How streams share the invocations of the push function, and the resources of one process (SPEC PU7, PU21). */
 
-/** A tenth of Lambda's default quota. */
+/** The default limit on concurrent invocations of the push function: a tenth of Lambda's default quota. */
 export const INVOCATIONS_DEFAULT = 100;
 
 /** The limit that leaves room for the API and the handlers under a low Lambda quota. */
@@ -8,14 +8,15 @@ export function invocationsForQuota(quota: number): number {
   return Math.max(Math.ceil(Math.sqrt(quota) / 2), 1);
 }
 
-/** For a deployment that cannot read the account's quota. `setting` is the limit's name in the user's tool. */
+/** The advice for a deployment that cannot read the account's quota. `setting` is the limit's name in the user's tool. */
 export function quotaAdvice(setting: string): string {
   return `a new AWS account may allow only 10 concurrent Lambda executions, so that push calls block publishing; check with varve doctor, and either raise "Concurrent executions" in Service Quotas or set ${setting} to ${invocationsForQuota(10)}`;
 }
 
 /**
- * Up to half of the limit goes to streams that start an invocation of their `own`, which is cheaper while few are awake.
- * That is a multiple of the four wake partitions, and few enough to count with one read unit.
+ * Divides the limit between streams that start an invocation of their `own`, and the `slots` that the others share. The
+ * first kind is cheaper while few streams are awake, and gets up to half: a multiple of the four wake partitions that
+ * is few enough to count with one read unit.
  */
 export function splitInvocations(max: number): { readonly own: number; readonly slots: number } {
   const own = 4 * Math.min(Math.floor(max / 8), 32);
@@ -30,17 +31,20 @@ export interface Load {
 
 /** The combined load of all runners in a process. */
 export interface Held extends Load {
-  /** The targets that hold any claim. */
+  /** The number of targets that hold any claim. */
   targets: number;
-  /** The streams that share an invocation. Zero elsewhere, where calls have no common limit. */
+  /** The number of streams that share this invocation. It is zero elsewhere, where calls have no common limit. */
   streams: number;
 }
 
-/** Bounds the claimed messages at an eighth of the push function's default memory. */
+/** The most bytes of claimed messages in one process: an eighth of the push function's default memory. */
 const BYTES_MAX = 64 * 1024 * 1024;
-/** Twice this, and the SDK's 512 connections, fit into Lambda's 1,024 file descriptors. */
+/**
+ * The most open calls in a shared invocation. Twice as many, and the SDK's 512 connections, fit into Lambda's 1,024
+ * file descriptors.
+ */
 const CALLS_MAX = 200;
-/** The runners of an invocation share its CPU. */
+/** The most streams in a shared invocation, whose runners share its CPU. */
 const STREAMS_MAX = 128;
 
 /** How many more calls a target may claim. Beyond a limit it still gets an equal share, so hanging ones starve no other. */
@@ -54,7 +58,10 @@ export function roomFor(own: Load, { bytes, calls, targets, streams }: Held): nu
 /** The fixed overhead of each message in an encoded call. */
 export const ENCODED_MESSAGE_BYTES = 1_024;
 
-/** A claim that begins below half of the limit can double by its encoding, so grown calls stay within it (SPEC PU69). */
+/**
+ * Whether the process has memory for a grown call. A claim that begins below half of the limit can double by its
+ * encoding, and still stays within it (SPEC PU69).
+ */
 export function hasRoomToGrow({ bytes }: Held): boolean {
   return bytes < BYTES_MAX / 2;
 }

@@ -2,13 +2,13 @@
 
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
 
-/** Each different failure of a call is a nack of its own, so this bounds its writes. */
+/** The most different rejections of one call. Each is a nack of its own, so this bounds the call's writes. */
 export const PUSH_REJECTIONS_MAX = 16;
 
 export interface Rejected {
   readonly offset: number;
   readonly rejection: Rejection;
-  /** No later attempt can give its reason. */
+  /** Whether the message dies of this rejection, so that no later attempt can give its reason. */
   readonly isDying: boolean;
 }
 
@@ -30,7 +30,10 @@ const withoutDetails: Form = (rejection) => {
   return Object.keys(untyped).length > 0 ? { ...rest, error: untyped } : rest;
 };
 
-/** Dying messages get their error types and then their reasons, before the others do. */
+/**
+ * Drops details until the rejections have few enough forms. Dying messages keep their error types and then their
+ * reasons, before the others do.
+ */
 export function limitRejections(rejected: readonly Rejected[]): readonly Rejected[] {
   const alike = Map.groupBy(rejected, ({ rejection }) => JSON.stringify(rejection));
   if (alike.size <= PUSH_REJECTIONS_MAX) return rejected;

@@ -26,18 +26,21 @@ import {
 import { batchSizeOf } from './call-growth.ts';
 import { leaseMsOf, type PushTarget } from './target.ts';
 
-/** Well above the time that a claim with a quick handler stays open. */
+/** The age from which a call counts as slow. It is well above the time that a claim with a quick handler stays open. */
 const SLOW_CALL_MS = 2_000;
 
-/** If a few keys have less than this share of the messages in flight, the handler is slow for everyone. */
+/**
+ * The share of the messages in flight that a few keys must have to be the cause. Below it, the handler is slow for
+ * everyone.
+ */
 const FEW_KEYS_SHARE = 0.75;
 
-/** Bounds what a description reads. */
+/** The most unread messages whose keys a description reads. */
 const NEWEST_MESSAGES = 64;
 
 export interface SlowKey {
   readonly hash: number;
-  /** Its messages in slow calls. Never empty. */
+  /** The key's messages in slow calls. There is at least one. */
   readonly runs: OffsetRuns;
 }
 
@@ -45,18 +48,18 @@ interface Calls {
   readonly target: PushTarget;
   readonly slow: readonly Claim[];
   readonly slowRuns: OffsetRuns;
-  /** The target has no free call, and most of its calls are slow. */
+  /** Whether the target has no free call, and most of its calls are slow. */
   readonly areTaken: boolean;
 }
 
 interface Suspects {
   readonly calls: Calls;
   readonly standings: Standings;
-  /** Never empty. */
+  /** The keys that may cause the slow calls. There is at least one. */
   readonly candidates: readonly SlowKey[];
 }
 
-/** Empty unless their calls hold up another key. The view needs no rows. `unread` has the keys of {@link newestUnread}. */
+/** The keys whose slow calls hold up another key. The view needs no rows. `unread` has the keys of {@link newestUnread}. */
 export function slowKeysOf(
   view: GroupView,
   target: PushTarget,
@@ -86,7 +89,10 @@ export function slowKeysOf(
   return holdsUp ? candidates : [];
 }
 
-/** While no call is free, nothing reads new messages into lines. Empty unless their keys could change {@link slowKeysOf}. */
+/**
+ * The newest messages in no line, if their keys could change {@link slowKeysOf}. While no call is free, nothing reads
+ * new messages into lines.
+ */
 export function newestUnread(view: GroupView, target: PushTarget): OffsetRuns {
   const suspects = suspectsOf(view, target);
   if (!suspects?.calls.areTaken) return [];

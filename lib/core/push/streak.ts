@@ -18,11 +18,12 @@ import {
 } from './push-status.ts';
 import { isRetry } from './refusals.ts';
 
+/** Which messages a target gets: all that are due, one probe at a time, or new messages before retries. */
 export type Mode =
   | { readonly kind: 'healthy' }
-  /** Without a choice, the probe has the messages that are next in line. */
+  /** The target gets one probe at a time. Without a choice, that has the messages that are next in line. */
   | { readonly kind: 'probing'; readonly choice?: Choice }
-  /** Otherwise each success would only admit the next twenty failing retries. */
+  /** New messages go before retries. Otherwise each success would only admit the next twenty failing retries. */
   | { readonly kind: 'fresh-first' };
 
 /** The one message that a probe may have. A kind of message that must wait is absent. */
@@ -41,23 +42,38 @@ export interface Moment {
 
 export interface FailedCall {
   readonly cause: Cause;
-  /** The wait of its own kind of message, unless the other kind would fare no better. */
+  /**
+   * The waits that this failure prolongs: that of its own kind of message, or both if the other kind would fare no
+   * better.
+   */
   readonly prolongs: 'fresh' | 'retry' | 'both';
   readonly offset?: number | undefined;
-  /** Long waits are there to save attempts, which does not apply to this call. */
+  /** Set if the waits stay short. Long ones are there to save attempts, which does not apply to this call. */
   readonly isQuick?: boolean;
 }
 
 export const HOUR_MS = 3_600_000;
-/** Longer than a deployment or a restart takes. */
+/** How long a target may fail before that no longer passes for a deployment or a restart. */
 export const PATIENCE_MS = 15 * 60_000;
-/** A refusal speaks of the target, whereas a run of errors can come from bad messages. */
+/**
+ * The numbers of refusals and of failures in a row that start probes. A refusal speaks of the target, whereas a run of
+ * errors can come from bad messages.
+ */
 export const IN_A_ROW = { refusals: 3, failures: 20 };
-/** A rate limit often ends within a second. */
+/**
+ * The first wait between probes, by cause. That after a refusal is short, because a rate limit often ends within a
+ * second.
+ */
 export const FIRST_WAIT_MS = { down: 1_000, refusal: 250, failure: 1_000 };
-/** A probe can use an attempt, so retries wait longer than new messages, and longest once a repair is unlikely to be near. */
+/**
+ * The longest waits between probes. A probe can use an attempt, so retries wait longer than new messages, and longest
+ * once a repair is unlikely to be near.
+ */
 const WAIT_MS_MAX = { quick: 1_000, fresh: 5_000, firstHour: 20_000, later: 300_000 };
-/** Lets the new messages that waited for the probes go before the retries start another streak. */
+/**
+ * For how long new messages go first after a run of errors. Those that waited for the probes then go before the retries
+ * start another streak.
+ */
 const FRESH_FIRST_MS = 2_000;
 
 export function modeOf({ streak, freshSuccessMs = 0 }: StreakHolder, nowMs: number): Mode {
@@ -99,7 +115,10 @@ export function streakAfterFailure(
   return { ...streak, failures, refusals, probes };
 }
 
-/** For a success after a long run of errors. `past` is the history of the call's first message. */
+/**
+ * Starts the time in which new messages go first, if one has ended a long run of errors. `past` is the history of the
+ * call's first message.
+ */
 export function freshFirstAfter({
   past = FRESH,
   nowMs,
@@ -110,7 +129,7 @@ export function freshFirstAfter({
   return isRetry(past) ? {} : { freshSuccessMs: nowMs };
 }
 
-/** Only the probes that errors have caused go on, and their waits start again. */
+/** The streak of a target that is resumed. Only the probes that errors have caused go on, and their waits start again. */
 export function streakAfterResume({ streak }: StreakHolder, nowMs: number): Streak | undefined {
   if (streak?.probes?.cause !== 'failure') return undefined;
   return {

@@ -15,21 +15,21 @@ import { putAbsentEntries, putEntries, removeObsoleteEntries } from './entry-ite
 import { type JournalEntry, journalEntries } from './journal.ts';
 import { addToRing } from './ring-item.ts';
 
-/** Each takes about 20 bytes, so the journal and 16 refs usually fit in one write unit. */
+/** How many entries a commit spills at a time. Each takes about 20 bytes, so the journal and 16 refs usually fit in one write unit. */
 export const ENTRIES_PER_SPILL = 16;
-/** The newest entries stay, because removing one fails the commits that read the tail before it was added. */
+/** How many of the newest entries stay in the journal. Removing one fails the commits that read the tail before it was added. */
 export const ENTRIES_KEPT = 8;
-/** Their paths fit in an expression of 4,096 bytes. */
+/** The most entries that one update removes. Their paths fit in an expression of 4,096 bytes. */
 const ENTRIES_REMOVED_MAX = 160;
 const ATTEMPTS_MAX = 8;
-/** Then a spill does the work of the earlier ones, whose processes may have crashed. */
+/** How often a spill waits for earlier ones before it does their work too, since their processes may have crashed. */
 const WAITS_MAX = 12;
-/** About the time in which the entries ahead of a spill can be removed. */
+/** How long a spill waits for each entry ahead of it, which is about the time that its removal takes. */
 const WAIT_MS_PER_ENTRY = 0.1;
 
 /** Positions in the journal. */
 export interface SpillRange {
-  /** Another process is probably writing the entries below this one. */
+  /** The position below which another process is probably writing the entries. */
   readonly from?: number;
   readonly end: number;
 }
@@ -46,7 +46,7 @@ export function spillDueAfter(added: { readonly from: number; readonly end: numb
   return end > from ? { from, end } : { end: 0 };
 }
 
-/** Returns the updated stream, or undefined if it is gone. `end` must not be beyond the journal of `before`. */
+/** Spills the journal up to `end`. Returns the updated stream, or undefined if it is gone. `end` must not be beyond the journal of `before`. */
 export async function spillJournal(
   context: AwsContext,
   before: CachedStream,
@@ -101,7 +101,7 @@ interface Destinations {
   readonly forRing: readonly JournalEntry[];
 }
 
-/** Evicted values go nowhere. */
+/** The entries to write, without the values that the cache has evicted. */
 function entriesOf(
   { tail, settings }: CachedStream,
   { from, end }: Required<SpillRange>,
@@ -120,11 +120,11 @@ function entriesOf(
 interface ItemWrite {
   readonly entries: readonly JournalEntry[];
   readonly written: Map<number, JournalEntry>;
-  /** Other processes may have written some of them. */
+  /** Set if other processes may have written some of the entries. */
   readonly isShared?: boolean;
 }
 
-/** Skips the entries in `written`, and adds the others to it. */
+/** Writes an item for each entry that is not in `written`, and adds it there. */
 async function writeItems(
   { table }: AwsContext,
   { tail: { streamId, journal } }: CachedStream,
@@ -143,7 +143,7 @@ async function writeItems(
   for (const entry of missing) written.set(entry.position, entry);
 }
 
-/** Also records where the entries went, so that readers skip a place without cached values. */
+/** The update that removes spilled entries from the tail. It also records where they went, so that readers skip a place without cached values. */
 function removal(
   { name, tail }: CachedStream,
   { from, end }: Required<SpillRange>,
