@@ -44,7 +44,7 @@ const lag = lazy(() =>
     .meta({ id: 'ConsumerLag', description: 'Consumer lag.' }),
 );
 
-const consumer = lazy(() =>
+export const consumer = lazy(() =>
   z
     .object({
       name: z.string(),

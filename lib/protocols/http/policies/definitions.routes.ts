@@ -97,7 +97,7 @@ const importQuery = lazy(() =>
   }),
 );
 
-const importResult = lazy(() =>
+export const importResult = lazy(() =>
   z
     .object({
       dry_run: z.boolean(),

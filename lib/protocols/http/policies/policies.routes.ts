@@ -72,7 +72,7 @@ const progress = lazy(() =>
     .describe('The progress of the latest change to any policy.'),
 );
 
-const policy = lazy(() =>
+export const policy = lazy(() =>
   z.object({
     name: z.string(),
     ...responseFields(POLICY_FIELDS, {

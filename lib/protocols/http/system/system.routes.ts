@@ -40,7 +40,7 @@ const overview = lazy(() =>
   }),
 );
 
-const disk = lazy(() =>
+export const disk = lazy(() =>
   z.object({
     refuses_publishes: z
       .boolean()
