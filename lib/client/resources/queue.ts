@@ -56,13 +56,13 @@ export interface QueueSettings {
   readonly messageTtl?: Duration | null;
   /** Deletes the queue after this long without use. */
   readonly expires?: Duration | null;
-  /** The delay before a failed message is delivered again. None by default; `{}` is 5 s, doubling up to 5 min. */
+  /** The delay before a failed message is delivered again. `{}` is 5 s, doubling up to 5 min, which a failure with a reason also gets by default. */
   readonly backoff?: GroupSettings['backoff'] | null;
   /** How long a worker keeps a message without extending the lease; 30 s by default. */
   readonly lease?: Duration | null;
   /** Deliveries before a message is dead-lettered. Described as `delivery_limit`, which is one less. */
   readonly maxAttempts?: number | null;
-  /** Redeliveries before a message is dead-lettered. Unlimited by default. */
+  /** Redeliveries before a message is dead-lettered. By default, a message that keeps getting the default backoff is dead after 300 attempts. */
   readonly deliveryLimit?: number | null;
   /** Sets `x-delivery-count` on redeliveries even without a limit. */
   readonly countDeliveries?: boolean | null;
