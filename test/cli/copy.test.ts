@@ -391,10 +391,10 @@ test('CP1: each service gets only its own credentials', { timeout: 60_000 }, asy
   expect(await texts('near')).toBe('ab');
 });
 
-/** The commands of a section of the recipes. */
-function recipe(title) {
-  const section = readSource('docs/recipes.md')
-    .text.split('\n## ')
+/** The commands of a section of the manual. */
+function recipe(title, page = 'docs/recipes.md') {
+  const section = readSource(page)
+    .text.split(/^##? /m)
     .find((one) => one.startsWith(title));
   return [...section.matchAll(/^ *varve (.+?) *(?:#.*)?$/gm)].map(([, command]) => command);
 }
@@ -403,7 +403,7 @@ test('SS12: the recipe moves a stream to partitions', async () => {
   await fill('flights', 'abA');
   await client.stream('flights').group('routes').create({ start: 'next' });
   const results = [];
-  for (const command of recipe('Growing to partitions')) {
+  for (const command of recipe('Growing to partitions', 'docs/reference/repartitioning.md')) {
     results.push(await varve(command));
     if (results.length === 2) await fill('flights', 'a');
   }

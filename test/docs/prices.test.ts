@@ -32,6 +32,15 @@ function dollars(text: string): number {
   return Number(text.replaceAll(',', ''));
 }
 
+test('the README repeats the headlines of the manual', () => {
+  const readme = readFileSync('README.md', 'utf8');
+  const [, price] = /in batches of 100 \| (\S+) \|/.exec(PAGE);
+  const [, volume] = /hour after hour \| \| (\d+) \|/.exec(readFileSync('docs/capacity.md', 'utf8'));
+
+  expect(readme).toContain(`cost [${price}](`);
+  expect(readme).toContain(`takes [${volume} MiB a second](`);
+});
+
 test('the README and the cost page have the bills of the small application', () => {
   const [, command] = /npx varve cost (--.+?)\n```/s.exec(PAGE);
   const [table] = /\| Variation of the small application .+?\n\n/s.exec(REFERENCE);

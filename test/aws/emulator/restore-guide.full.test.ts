@@ -26,6 +26,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { openShell, type Shell } from './operator-shell.ts';
 
 const guide = (title: string): string => guideBlock('docs/restore.md', title);
+const drill = guideBlock('docs/reference/restoring.md', 'drill');
 const REPAIR = guide('repair');
 const NAMED_REPAIR = `${REPAIR} --replaces "$SOURCE"`;
 /** The point has whole seconds, and must follow the last write. */
@@ -217,7 +218,7 @@ test('FD13 FD18: a drill leaves the bucket, the list of tables and the stage as 
   const state = async () => [await versionsIn(bucket), (await dynamodb.listTables({})).TableNames];
   const before = await state();
 
-  expect(await succeed(guide('drill'))).toMatch(
+  expect(await succeed(drill)).toMatch(
     /took nothing over.*warning: .*has not taken over.*25 messages/s,
   );
   expect(await state()).toEqual(before);
@@ -228,7 +229,7 @@ test('FD14 FD16: a second restore stops at the wrong source table, and then lose
   await publish(20);
   await succeed(guide('find'), guide('stop'), POINT_IS_NOW);
   const source = await variable('SOURCE');
-  expect(await succeed(guide('drill')), 'a drill on a stopped stage').toContain(
+  expect(await succeed(drill), 'a drill on a stopped stage').toContain(
     'took nothing over',
   );
 
