@@ -12,7 +12,7 @@ import { explainHolds } from '../segments/explain-holds.ts';
 import type { QueueSnapshot } from './queued-messages.ts';
 import { readQueue } from './sweep-queue.ts';
 
-/** Storage is reclaimed in whole segments, so even a few new messages can keep this many. */
+/** The excess is measured in whole segments, and even a few new messages can span this many. */
 const USUAL_SEGMENTS_MAX = 2;
 
 export async function oldestNeeded(

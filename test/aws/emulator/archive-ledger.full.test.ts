@@ -134,7 +134,7 @@ async function followLedger({ streams, destination, original, backUp, repair, lo
       }
       const some = () => range(0, 10).map(() => names[Math.floor(random() * names.length)]);
       await ledger.publish(service, run === 0 ? names : some());
-      if (run % KILLED_EVERY === 0 && (await killRun(service, random))) {
+      if (run % KILLED_EVERY === 0 && (await killRun(service, run, random))) {
         kills++;
         expect(await service.varve('--verify'), `kill ${run}`).toMatchObject({ code: 0 });
       }
@@ -167,14 +167,15 @@ async function serve(options, startMs: number, destination: string) {
   };
 }
 
-/** Kills the command soon after its first manifest. Returns false if it has ended before. */
-async function killRun({ url, destination, paths }, random): Promise<boolean> {
-  const before = (await paths('manifests/')).length;
+/** Kills the command soon after its first manifest, or in turn after its first file. Returns false if it has ended before. */
+async function killRun({ url, destination, paths }, run: number, random): Promise<boolean> {
+  const watched = run % (2 * KILLED_EVERY) === 0 ? 'manifests/' : 'data/';
+  const before = (await paths(watched)).length;
   const command = ['lib/cli/varve.ts', 'archive', destination, '--streams', '*', '--url', url];
   const child = spawn(process.execPath, command, { stdio: ['ignore', 'ignore', 'pipe'] });
   const errors = text(child.stderr);
   const exit = once(child, 'exit');
-  while (child.exitCode === null && (await paths('manifests/')).length === before) await sleep(5);
+  while (child.exitCode === null && (await paths(watched)).length === before) await sleep(5);
   await sleep(random() * 20);
   child.kill('SIGKILL');
   const [code, signal] = await exit;

@@ -15,6 +15,7 @@ function createStage() {
   const api = createApi({ store: 'aws', aws: { table: createMemoryTable(), objects } });
   return {
     api,
+    objects,
     async publish(path: string, texts: readonly string[]) {
       for (const text of texts) await ok(api, `POST ${path}/messages`, { messages: [{ text }] });
     },
@@ -53,6 +54,33 @@ test.each([
     expect(await texts()).toEqual(['later']);
   },
 );
+
+test('T11: a purge deletes the objects of publishes that are hours apart', async () => {
+  const { api, publish, maintainFor, names } = createStage();
+  await ok(api, `PUT ${STREAM}`, {});
+  for (const _ of [1, 2, 3]) {
+    await publish(STREAM, secrets);
+    await maintainFor(3);
+  }
+  await ok(api, `POST ${STREAM}/purge`);
+  await maintainFor(3);
+  expect(names()).toEqual([]);
+});
+
+test('T11: a second purge deletes the objects that an earlier release has left', async () => {
+  const { api, publish, maintainFor, names, objects } = createStage();
+  await ok(api, `PUT ${STREAM}`, {});
+  await publish(STREAM, ['secret']);
+  const [name] = names();
+  const bytes = await objects.get(name);
+  await ok(api, `POST ${STREAM}/purge`);
+  await maintainFor(3);
+  await objects.put(name, bytes);
+
+  await ok(api, `POST ${STREAM}/purge`);
+  await maintainFor(3);
+  expect(names()).toEqual([]);
+});
 
 test('T11: the purge of a queue deletes all its objects', async () => {
   const { api, publish, maintainFor, names } = createStage();

@@ -61,6 +61,20 @@ describe.each(['inline', 'worker'] as const)('a full disk, written %s', (writer)
     await store.close();
   });
 
+  test('FD51: each removal on a full disk gets an erasure of its own, and overwriting resumes after it', async () => {
+    const store = await open();
+    await fill(store);
+    await store.close();
+    using database = new DatabaseSync(join(disk.path, 'data/varve.db'));
+    const table = new ErasureTable(database);
+    const removeRun = database.prepare('DELETE FROM run WHERE base = ?');
+
+    for (const base of [0, 1]) table.deleting(() => removeRun.run(base));
+
+    expect(table.due().filter(({ stream }) => stream === FREE_PAGES)).toHaveLength(2);
+    expect(database.prepare('PRAGMA secure_delete').get()).toEqual({ secure_delete: 1 });
+  });
+
   test('FD27: only a commit of nothing but dead letters may use the reserve', async () => {
     const store = await open();
     await store.log.commit([append]);

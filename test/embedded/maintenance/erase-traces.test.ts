@@ -149,10 +149,34 @@ const REMOVALS = {
     await client.queue('q').purge();
     await client.queue('q').publish({ text: 'later' });
   },
+  async 'a queue that is purged up to a waiting message'(client) {
+    await client.queue('q').declare();
+    await client.queue('q').publish([largeMessage('gone')]);
+    await client.queue('q').publish({ text: 'later' });
+    await client.queue('q').purge({ before: 1 });
+  },
+  async 'a job that is discarded before a waiting one'(client, api) {
+    await client.queue('q').declare();
+    await client.queue('q').publish(largeMessage('gone'));
+    await client.queue('q').publish({ text: 'later' });
+    await client.queue('q').discard({ offsets: [0] });
+    await checkQueues(api);
+  },
+  async 'a purged queue, 15 s after the ack of a job that was in flight'(client, api) {
+    const queue = client.queue('q');
+    await queue.declare();
+    await queue.publish({ text: 'leased' });
+    const claim = await queue.receive({ max: 1 });
+    await queue.publish(largeMessage('gone'));
+    await queue.purge();
+    await checkQueues(api, 5_000);
+    await claim.ack();
+    await checkQueues(api, 15_000);
+  },
 };
 
-async function checkQueues(api) {
-  await api.clock.advance(10_000);
+async function checkQueues(api, afterMs = 10_000) {
+  await api.clock.advance(afterMs);
   await api.expire();
 }
 

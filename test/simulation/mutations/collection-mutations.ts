@@ -69,6 +69,15 @@ export const COLLECTION_MUTATIONS: readonly Mutation[] = [
     patches: [{ file: CHUNKS, find: '?.has(ulid) ?? true', replace: '?.has(ulid) ?? false' }],
   },
   {
+    name: 'span-without-partly-dropped',
+    what: 'leaves a partly dropped ref out of a span that it reads again',
+    scenario: 'collecting',
+    seedsMax: 1_000,
+    patches: [
+      { file: CHUNKS, find: 'isRetained(ref, step.tail)', replace: 'ref.base >= step.tail.first' },
+    ],
+  },
+  {
     name: 'span-never-read',
     what: 'keeps every orphan in the time of a saved span',
     scenario: 'collecting',

@@ -54,7 +54,11 @@ async function trimStream(
     // A purge ends at the offset that it read, so a late copy cannot remove later messages.
     const target = before === 'next' ? next : before;
     if (target > next) return { kind: 'beyond', next };
-    if (target <= first) return { kind: 'trimmed', first, dropped: 0 };
+    if (target <= first) {
+      // Releases up to 0.12.0 have left the objects of a segment that was not dropped whole.
+      await scheduleRemoval(context, streamId);
+      return { kind: 'trimmed', first, dropped: 0 };
+    }
 
     const update = await prepareTrim(context, stream, { before: target, respectGroups: false });
     // A queue trims only finished messages, and on no request.

@@ -34,7 +34,6 @@ import { planCut, rowsBelow } from '../../../core/groups/row-moves.ts';
 import { offset } from '../../../core/log/ids.ts';
 import { encodeTarget } from '../../../core/push/parse-target.ts';
 import type { PushStatus } from '../../../core/push/push-status.ts';
-import { isQueueId } from '../../../core/queues/queue.ts';
 import type {
   ChangeOutcome,
   CreateGroupOutcome,
@@ -237,14 +236,14 @@ export class GroupWriter {
     for (const one of rows) this.#rows.change(no, one);
     for (const [index, lane] of lanes) this.#saveLane.run(no, index, encodeState(lane));
     changed.set(group.groupId, { found, state: changedState(state, change, found.state) });
-    if (change.isRequested && isQueueId(group.streamId)) this.#eraseOnceSettled(group);
+    if (change.erasedEnd !== undefined) this.#eraseOnceSettled(group, change.erasedEnd);
     return 'done';
   }
 
   /** A queue is trimmed only up to its oldest unsettled message. */
-  #eraseOnceSettled({ streamId }: GroupKey): void {
+  #eraseOnceSettled({ streamId }: GroupKey, below: number): void {
     const queue = this.#streams.byId(streamId);
-    if (queue) this.#erase({ stream: queue.no, below: queue.state.next });
+    if (queue) this.#erase({ stream: queue.no, below });
   }
 
   #holdsRow(no: number, { before, after }: RowChange): boolean {
