@@ -5,8 +5,9 @@ import { type Finding, isUnconsumed } from './diagnosis.ts';
 import type { DescribedGroup } from './held.ts';
 import { loadEach, optional } from './loading.ts';
 import { diagnoseRetries } from './retried.ts';
+import { permitsOf } from './scopes.ts';
 import { effectiveValues } from './setting-text.ts';
-import type { GroupFacts, Letters, QueueFacts } from './source-state.ts';
+import type { DeadLetterFacts, GroupFacts, Letters, QueueFacts } from './source-state.ts';
 import { loadQueueExcess } from './storage.ts';
 import {
   type DeadLetterRoute,
@@ -58,7 +59,7 @@ export class FactLoader {
       isDeadLetterQueue,
       // The source's own count is the more recent one, if the keeping queue's description was shared.
       keeping: kept && keeping && { ...keeping, depth: kept.messages },
-      deadLetters: await this.#deadLetters(route, (counts) => queueShare(counts, info)),
+      ...(await this.#followRoute(route, (counts) => queueShare(counts, info))),
       checks: await this.#checkRoute(route),
       excess: await loadQueueExcess(this.#client, info),
     };
@@ -74,9 +75,10 @@ export class FactLoader {
     const retries = await diagnoseRetries(this.#client, described, nowMs);
     return {
       kind: 'group',
+      source,
       info,
       kept,
-      deadLetters: await this.#deadLetters(route, share),
+      ...(await this.#followRoute(route, share)),
       checks: [...retries, ...(await this.#checkRoute(route))],
       nowMs,
     };
@@ -96,13 +98,26 @@ export class FactLoader {
     );
   }
 
-  /** Only letters that wait for a person count. A queue that has workers, or dead-letters in turn, is a further step of the work. */
-  async #deadLetters(route: DeadLetterRoute | undefined, share: Share): Promise<Letters[]> {
-    if (route === undefined) return [];
+  async #followRoute(route: DeadLetterRoute | undefined, share: Share): Promise<DeadLetterFacts> {
+    if (route === undefined) return { deadLetters: [], isRouteHidden: false };
     const bindings = await this.#memo(`bindings ${route.exchange}`, () =>
       loadBindings(this.#client, route.exchange),
     );
-    const names = queuesOnRoute(route, bindings).filter((name) => name !== HIDDEN_NAME);
+    const { may, sight } = await this.#memo('permits', async () =>
+      permitsOf((await this.#client.service.whoami()).scopes),
+    );
+    const names = queuesOnRoute(route, bindings);
+    const visible = names.filter((name) => name !== HIDDEN_NAME && may('inspect', name));
+    // A list omits the bindings whose destinations the caller may not see.
+    const mayLackBindings = names.length === 0 && !isDirect(route) && sight !== 'all';
+    return {
+      deadLetters: await this.#deadLetters(visible, share),
+      isRouteHidden: visible.length < names.length || mayLackBindings,
+    };
+  }
+
+  /** Only letters that wait for a person count. A queue that has workers, or dead-letters in turn, is a further step of the work. */
+  async #deadLetters(names: readonly string[], share: Share): Promise<Letters[]> {
     return await loadEach(names, undefined, async (name) => {
       const queue = await this.#describe(name);
       if (queue === undefined || queue.depth === 0 || !isUnconsumed(queue)) return undefined;

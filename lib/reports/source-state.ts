@@ -21,9 +21,15 @@ export interface Letters {
   readonly isPartial: boolean;
 }
 
-interface WorkFacts {
+/** What was found on a source's dead-letter route. */
+export interface DeadLetterFacts {
   /** Its letters in the dead-letter queues that nobody consumes. */
   readonly deadLetters: readonly Letters[];
+  /** The route leads to a name that the caller may not inspect. */
+  readonly isRouteHidden: boolean;
+}
+
+interface WorkFacts extends DeadLetterFacts {
   /** Findings that took requests of their own, such as a dead-letter route that leads nowhere. */
   readonly checks: readonly Finding[];
   /** How long the caller has watched messages wait without one being finished. */
@@ -41,6 +47,8 @@ export interface QueueFacts extends WorkFacts {
 
 export interface GroupFacts extends WorkFacts {
   readonly kind: 'group';
+  /** The name of its stream or super stream. */
+  readonly source: string;
   readonly info: GroupInfo;
   /** Its own part of each keeping queue, which the groups of a stream share. */
   readonly kept: readonly Letters[];
@@ -59,6 +67,8 @@ export interface KeepingFacts {
   readonly kind: 'keeping';
   readonly info: QueueInfo;
   readonly owner: KeptOwner;
+  /** How many of them the caller already counts at their groups. */
+  readonly inGroups?: number;
 }
 
 export type SourceFacts = QueueFacts | GroupFacts | StreamFacts | KeepingFacts;
@@ -72,18 +82,29 @@ export interface SourceState {
   readonly dead: number;
   readonly kept: number;
   readonly deadLettered: number;
+  /** Not every message was checked, so `dead` is a lower bound. */
+  readonly isPartial: boolean;
 }
 
-interface Assessment extends Partial<Pick<SourceState, 'backlog' | 'kept' | 'deadLettered'>> {
+interface Assessment
+  extends Partial<Pick<SourceState, 'backlog' | 'kept' | 'deadLettered' | 'isPartial'>> {
   readonly findings: Finding[];
   /** The dead messages that are still in the source itself. */
   readonly deadInPlace?: number;
 }
 
+/** Only a notice, because the caller's scopes say nothing about the source. */
+const HIDDEN_ROUTE: Finding = {
+  tone: 'warn',
+  text: 'dead letters not checked: no permission',
+  isNotice: true,
+};
+
 export function sourceState(facts: SourceFacts): SourceState {
-  const { findings, backlog = 0, deadInPlace = 0, kept = 0, deadLettered = 0 } = assess(facts);
+  const { findings, ...counts } = assess(facts);
+  const { backlog = 0, deadInPlace = 0, kept = 0, deadLettered = 0, isPartial = false } = counts;
   const dead = deadInPlace + kept + deadLettered;
-  return { state: stateOf(findings), findings, backlog, dead, kept, deadLettered };
+  return { state: stateOf(findings), findings, backlog, dead, kept, deadLettered, isPartial };
 }
 
 function assess(facts: SourceFacts): Assessment {
@@ -95,7 +116,7 @@ function assess(facts: SourceFacts): Assessment {
     case 'stream':
       return assessStream(facts);
     case 'keeping':
-      return { findings: diagnoseKept(facts.info, facts.owner), kept: facts.info.depth };
+      return assessKeeping(facts);
   }
 }
 
@@ -108,7 +129,7 @@ function assessQueue(facts: QueueFacts): Assessment {
       ...diagnoseQueue(info, facts.isDeadLetterQueue, facts.stalledMs),
       ...diagnoseDamage(info),
       ...facts.checks,
-      ...deadLetters.map(deadLetterFinding),
+      ...routeFindings(facts),
       ...diagnoseExcess(info, facts.excess),
       ...(keeping ? diagnoseKept(keeping, { kind: 'queue', name, commands }) : []),
     ],
@@ -116,30 +137,32 @@ function assessQueue(facts: QueueFacts): Assessment {
     deadInPlace: info.dead_lettering,
     kept: keeping?.depth ?? 0,
     deadLettered: keptTotal(deadLetters),
+    isPartial: facts.isRouteHidden || hasPartial(deadLetters),
   };
 }
 
-function assessGroup({
-  info,
-  kept,
-  deadLetters,
-  checks,
-  nowMs,
-  stalledMs,
-}: GroupFacts): Assessment {
-  const keptCount = { messages: keptTotal(kept), isPartial: kept.some((one) => one.isPartial) };
+function assessGroup(facts: GroupFacts): Assessment {
+  const { info, kept, deadLetters } = facts;
   return {
     findings: [
-      ...checks,
-      ...diagnoseGroup(info, nowMs, stalledMs),
-      ...deadLetters.map(deadLetterFinding),
-      ...(kept.length > 0 ? [countFinding(keptCount, 'kept message')] : []),
+      ...facts.checks,
+      ...diagnoseGroup(info, facts.nowMs, facts.stalledMs),
+      ...routeFindings(facts),
+      ...(kept.length > 0 ? [keptFinding(facts)] : []),
     ],
     backlog: backlogOf(info),
     deadInPlace: info.dead,
-    kept: keptCount.messages,
+    kept: keptTotal(kept),
     deadLettered: keptTotal(deadLetters),
+    isPartial: facts.isRouteHidden || hasPartial([...deadLetters, ...kept]),
   };
+}
+
+/** If the groups count all messages, only a problem of the whole keeping queue remains. */
+function assessKeeping({ info, owner, inGroups = 0 }: KeepingFacts): Assessment {
+  const kept = Math.max(info.depth - inGroups, 0);
+  const findings = diagnoseKept(info, owner).filter(({ tone }) => kept > 0 || tone === 'bad');
+  return { findings, kept };
 }
 
 function assessStream({ info, superStream }: StreamFacts): Assessment {
@@ -147,9 +170,35 @@ function assessStream({ info, superStream }: StreamFacts): Assessment {
   return { findings: [...diagnoseCache(info), ...excess] };
 }
 
+function hasPartial(letters: readonly Letters[]): boolean {
+  return letters.some(({ isPartial }) => isPartial);
+}
+
+function routeFindings({ deadLetters, isRouteHidden }: DeadLetterFacts): Finding[] {
+  return [...deadLetters.map(deadLetterFinding), ...(isRouteHidden ? [HIDDEN_ROUTE] : [])];
+}
+
 function deadLetterFinding(letters: Letters): Finding {
+  const { queue } = letters;
   const finding = countFinding(letters, 'dead letter');
-  return { ...finding, text: `${finding.text} in ${letters.queue}` };
+  const command = { action: 'queues errors', names: [queue] };
+  return {
+    ...finding,
+    text: `${finding.text} in ${queue}`,
+    remedies: [{ text: `Count the errors in ${queue}`, command }],
+  };
+}
+
+function keptFinding({ source, info, kept }: GroupFacts): Finding {
+  const command = {
+    action: 'groups dead',
+    names: [source, info.name],
+    flags: info.partitions ? ['--super-stream'] : [],
+  };
+  return {
+    ...countFinding({ messages: keptTotal(kept), isPartial: hasPartial(kept) }, 'kept message'),
+    remedies: [{ text: 'List the kept messages', command }],
+  };
 }
 
 /** A source whose messages could not be counted is not known to be healthy, nor to be failing. */

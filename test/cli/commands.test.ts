@@ -263,7 +263,7 @@ test('queues redrive suggests --groups, and feeds a full queue as it gets room',
   await ok('publish bills --create a b c d e f g');
   const group = client.group({ stream: 'bills', name: 'g' });
   await group.declare({ deadLetterExchange: '', deadLetterRoutingKey: 'unpaid' });
-  expect((await varve('groups redrive bills g')).err).toContain('queues redrive QUEUE --groups');
+  expect((await varve('groups redrive bills g')).err).toContain('queues redrive unpaid --groups');
   const claim = await group.receive({ max: 7 });
   await claim.nack(claim.messages, { terminal: true, reason: 'declined' });
 

@@ -102,6 +102,28 @@ test.for(['discard q --key acme', 'redrive q --to other'])(
   },
 );
 
+test.for([
+  ['queue', 'purge q'],
+  ['queue', 'discard q --key acme'],
+  ['stream', 'purge q'],
+] as const)('CF2: %ss %s spares a resource that was created again', async ([kind, command]) => {
+  const { varve, confirm } = await setUp();
+  const resource = varve[kind]('q');
+  async function create(): Promise<void> {
+    await resource.declare();
+    await resource.publish(jobs(3));
+  }
+  await create();
+
+  const { code, err } = await confirm(`${kind}s ${command}`, async () => {
+    await resource.delete();
+    await create();
+  });
+
+  expect([code, err]).toEqual([1, expect.stringContaining('deleted and created again')]);
+  expect(await resource.purge()).toMatchObject({ purged: 3 });
+});
+
 test('CF1: a redrive of dead letters leaves live messages', async () => {
   const { varve } = await setUp();
   const queue = await withQueue(varve);

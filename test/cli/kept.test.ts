@@ -105,7 +105,7 @@ test('DL28: status counts kept messages at their source, and names the command t
   const { out } = await varve('status');
 
   expect(out).toMatch(/\njobs +queue +failing +1 +0 +0 +3 .*3 kept messages/);
-  expect(out).toMatch(/\norders +stream +failing .* 6 kept messages/);
+  expect(out).toMatch(/\norders\/billing +group +failing .* 3 kept messages/);
   expect(out).toContain('varve queues dead jobs');
   expect(out).toContain('varve groups dead orders shipping');
   expect(out).not.toContain('varve.dead');

@@ -105,3 +105,54 @@ test('MO21 Q41: status checks every queue in a few requests, and prints a page o
   expect(JSON.parse((await varve('status --json')).out).work).toHaveLength(length + 2);
   expect(await varve('queues list')).toMatchObject({ requests: 1, writes: 0 });
 });
+
+test('MO21: a trace prints a page of the messages with a key', async () => {
+  const { client, varve } = watchedCli();
+  await client.stream('s').declare();
+  await client.stream('s').publish(names().map((text) => ({ key: 'k', text })));
+  const traced = async (flags: string) => {
+    const { out, err } = await varve(`trace s --key k${flags}`);
+    return [out.match(/n1\d{3}/g).length, /left out .*--all/.test(err)];
+  };
+
+  expect(await traced('')).toEqual([50, true]);
+  expect(await traced(' -n 2')).toEqual([2, false]);
+  expect(await traced(' --all')).toEqual([LENGTH, false]);
+  expect(await traced(' --json')).toEqual([LENGTH, false]);
+});
+
+test('MO21: a limit also applies with --all', async () => {
+  const { client, varve } = watchedCli();
+  await client.stream('s').declare();
+  await client.stream('s').publish(names(3).map((text) => ({ text, delayMs: 60_000 })));
+
+  const { code, out } = await varve('delayed list --all --limit 2');
+  expect([code, linesOf(out).length - 1]).toEqual([0, 2]);
+});
+
+test('MO21: among the rows of one state, those with a problem come first', async () => {
+  const { client, varve } = watchedCli();
+  await client.queue('a-quiet').declare();
+  const retrying = client.queue('z-retrying');
+  await retrying.declare();
+  await retrying.publish([{ text: 'a' }, { text: 'b' }]);
+  const claim = await retrying.receive({ max: 2 });
+  await claim.nack(claim.messages.slice(1), { delay: '1min' });
+
+  expect((await varve('status')).out).toMatch(
+    /z-retrying +queue +healthy.*\na-quiet +queue +healthy/,
+  );
+});
+
+test('MO21: a failed check names 50 sources, and counts the others', async () => {
+  const { api, client, varve } = watchedCli();
+  await forEachName(async (name) => {
+    await client.queue(name).declare();
+    await client.queue(name).publish({ text: 'a' });
+  });
+  await api.clock.advance(60_000);
+
+  expect((await varve('status --check')).err).toContain(
+    `stuck: ${names(50).join(', ')} and 3 more`,
+  );
+});

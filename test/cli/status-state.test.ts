@@ -1,6 +1,7 @@
 /** The state and backlog of a source, and the list of queues that `varve status` takes them from. */
 import { expect, test } from 'vitest';
 import type { Client, Group, Queue } from '../../lib/client/connect.ts';
+import { corruptError } from '../../lib/ports/store-error.ts';
 import { withKeptJobs, withKeptLetters } from '../support/queues/kept-steps.ts';
 import { scopedCli } from '../support/scoped-cli.ts';
 import { asLastRelease, type Relay, watchedCli } from '../support/watched-cli.ts';
@@ -75,6 +76,99 @@ test('MO20: a queue whose letters cannot be told from others is not called healt
   });
 });
 
+test('MO20: letters in a queue with a dead-letter route of its own are no failure', async () => {
+  const { client, rows } = setUp();
+  await withSharedLetters(client);
+  await client.queue('failed').update({ deadLetterQueue: 'direct' });
+
+  expect(await rows()).toMatchObject({ direct: { state: 'healthy', dead: 0 } });
+});
+
+test('MO20: a count that stopped at its limit is shown as a lower bound', async () => {
+  const { client, rows, varve } = setUp();
+  await withSharedLetters(client);
+  const stopping: Relay = async (request, send) => {
+    const response = await send(request);
+    if (!request.url.includes('/errors')) return response;
+    const counts = { ...(await response.json()), has_more: true };
+    return Response.json(counts, { headers: response.headers });
+  };
+
+  expect((await rows()).direct).not.toHaveProperty('dead_lower_bound');
+  expect(await rows(stopping)).toMatchObject({
+    direct: { dead: 1, dead_lower_bound: true, problems: ['at least 1 dead letter in failed'] },
+    'orders/billing': { dead: 3, dead_lower_bound: true },
+  });
+  expect((await varve('status', stopping)).out).toMatch(/\ndirect +queue +failing +0 +0 +0 +1\+ /);
+});
+
+test('MO20: a dead-letter route that the caller may not inspect is reported as not checked', async () => {
+  const { owner, run } = await scopedCli();
+  await withSharedLetters(owner);
+  const sources = 'inspect:*/direct inspect:*/routed inspect:*/orders';
+
+  for (const further of ['', ' inspect:*/dlx', ' view:*/dlx view:*/failed']) {
+    const { code, out } = await run(sources + further, 'status --check --json');
+    const unchecked = {
+      state: 'healthy',
+      dead_lower_bound: true,
+      problems: ['dead letters not checked: no permission'],
+    };
+    expect(code).toBe(0);
+    expect(JSON.parse(out).work, further).toMatchObject([unchecked, unchecked, unchecked]);
+  }
+  expect((await run(sources, 'status')).out).toMatch(/\ndirect +queue +healthy +0 +0 +0 +0\+ /);
+  const { out } = await run(`${sources} inspect:*/dlx read:*/failed`, 'status');
+  expect(out).not.toContain('not checked');
+});
+
+test('MO22: status and the commands of a source name the queue that has its dead letters', async () => {
+  const { client, rows, varve } = setUp();
+  await withSharedLetters(client);
+  const remedies = [{ command: 'varve queues errors failed' }];
+
+  expect(await rows()).toMatchObject({ direct: { remedies }, 'orders/billing': { remedies } });
+  expect((await varve('status')).out).toMatch(
+    /\ndirect: 1 dead letter in failed\n.*\n.*\n +varve queues errors failed\n/,
+  );
+  for (const command of [
+    'queues dead direct',
+    'queues errors direct',
+    'queues redrive direct --dead',
+    'groups dead orders billing',
+  ])
+    expect((await varve(command)).err, command).toMatch(/not included.*varve queues errors failed/);
+  expect((await varve('queues dead routed')).err).toContain('varve queues errors QUEUE');
+  for (const command of ['dead failed', 'dead direct --json', 'errors direct --waiting'])
+    expect((await varve(`queues ${command}`)).err, command).toBe('');
+});
+
+test.for(['stream', 'superStream'] as const)(
+  'DL28: the kept messages of a %s are in one row each, also after their group is deleted',
+  async (kind) => {
+    const { client, rows } = setUp();
+    const [billing] = await withKeptLetters(client, kind);
+    const total = async () => Object.values(await rows()).reduce((sum, { dead }) => sum + dead, 0);
+
+    expect(Object.keys(await rows())).toEqual(['orders/billing', 'orders/shipping']);
+    expect(await total()).toBe(6);
+    await billing.delete();
+    expect(await total()).toBe(6);
+  },
+);
+
+test('DL28: a stream is stuck from 1 GiB of kept messages on, although its groups count them', async () => {
+  const { client, rows } = setUp();
+  await withKeptLetters(client);
+  const grown: Relay = async (request, send) => {
+    const response = await send(request);
+    const text = (await response.text()).replace(/(?<="retained_bytes":)\d+/, `${2 ** 30}`);
+    return Response.json(JSON.parse(text), response);
+  };
+
+  expect(await rows(grown)).toMatchObject({ orders: { state: 'stuck', dead: 0 } });
+});
+
 test.for(['stream', 'superStream'] as const)(
   'MO20: a group of a %s counts only its own kept messages',
   async (kind) => {
@@ -126,12 +220,76 @@ test('Q41: a list with counts writes nothing, also to an unused or overdue queue
   await client.queue('overdue').declare({ messageTtl: '1s', expires: '2s' });
   await client.queue('overdue').publish({ text: 'a' });
   await api.clock.advance(60_000);
+  const onlyListing: Relay = (request, send) =>
+    send(new Request(request.url.replace('/queues/overdue', '/queues/absent'), request));
 
-  for (const command of ['status', 'queues list']) {
-    const { out, writes } = await varve(command);
-    expect(out).toMatch(/overdue.*unused/s);
-    expect(writes, command).toBe(0);
+  const { out, writes } = await varve('queues list --json', onlyListing);
+  expect(JSON.parse(out).map(({ name, depth }) => [name, depth])).toEqual([
+    ['jobs', 1],
+    ['overdue', undefined],
+    ['unused', 0],
+    ['varve.dead.jobs', 3],
+  ]);
+  expect(writes).toBe(0);
+  expect(await varve('status', onlyListing)).toMatchObject({ code: 0, writes: 0 });
+});
+
+test('Q41 Q11: the check fails for a queue whose expired messages are damaged', async () => {
+  let isDamaged = false;
+  const { api, client, varve } = watchedCli({
+    wrapLog: (log) => ({
+      ...log,
+      readChunks: (range) =>
+        isDamaged ? Promise.reject(corruptError('bad checksum')) : log.readChunks(range),
+    }),
+  });
+  await client.queue('q').declare({ messageTtl: '1s' });
+  await client.queue('q').publish([{ text: 'a' }, { text: 'b' }]);
+  isDamaged = true;
+  await api.clock.advance(1_000);
+
+  expect(await varve('status --check')).toMatchObject({
+    code: 1,
+    out: expect.stringMatching(/\nq +queue +stuck +2 .*stored data is damaged/),
+  });
+});
+
+test('Q41: expired messages do not make a queue stuck', async () => {
+  const { api, client, varve } = setUp();
+  await client.queue('q').declare({ messageTtl: '1s' });
+  await client.queue('q').publish({ text: 'a' });
+  await api.clock.advance(60_000);
+
+  expect(await varve('status --check')).toMatchObject({ code: 0, err: '' });
+});
+
+test('Q41: a page with counts ends at 1 MiB', async () => {
+  const { api, client } = setUp();
+  // JSON takes six bytes for a control character.
+  const messages = [...'abcde'].map((name) => ({ key: name.padEnd(1_024, '\u0001'), text: 'a' }));
+  for (let at = 0; at < 40; at++) {
+    const queue = client.queue(`q${at}`);
+    await queue.declare({ fairness: 'key' });
+    await queue.publish(messages);
+    await queue.receive({ max: messages.length });
   }
+
+  const page = (await api.call('GET /v1/queues?counts=true')).json();
+  expect(page.has_more).toBe(true);
+  expect(JSON.stringify(page.items.slice(0, -1)).length).toBeLessThan(2 ** 20);
+  expect(await Array.fromAsync(client.queues({ counts: true }))).toHaveLength(40);
+});
+
+test('Q41 A5: a queue that is listed without counts hides its dead-letter queue', async () => {
+  const { api, owner, run } = await scopedCli();
+  await owner.queue('jobs').declare({ expires: '1s', deadLetterQueue: 'secret' });
+  await api.clock.advance(2_000);
+
+  const { out } = await run('inspect:*/jobs', 'queues list --json');
+  const [listed] = JSON.parse(out);
+  expect(listed.name).toBe('jobs');
+  expect(listed).not.toHaveProperty('depth');
+  expect(out).not.toContain('secret');
 });
 
 test('Q41: a list does not count the kept messages of an earlier queue of the same name', async () => {

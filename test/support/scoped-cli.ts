@@ -12,6 +12,7 @@ export async function scopedCli() {
   onTestFinished(() => listening[Symbol.asyncDispose]());
   const url = `http://127.0.0.1:${listening.port}`;
   return {
+    api,
     owner: connect({ url, token: await sign({ scope: ALL_SCOPES }) }),
     run: async (scope: string, command: string) =>
       runCli(command, { env: { VARVE_URL: url, VARVE_TOKEN: await sign({ scope }) } }),

@@ -3,7 +3,7 @@ import { onTestFinished, vi } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
 import type { Table } from '../../lib/stores/aws/shared/table.ts';
 import { createMemoryTable } from '../simulation/memory-table.ts';
-import { createApi } from './api.ts';
+import { type ApiOptions, createApi } from './api.ts';
 import { runCli } from './cli.ts';
 import { createFetchApp } from './http/fetch-app.ts';
 
@@ -17,7 +17,7 @@ export type Relay = (
   send: (request: Request) => Promise<Response>,
 ) => Promise<Response>;
 
-export function watchedCli() {
+export function watchedCli(options: Pick<ApiOptions, 'wrapLog'> = {}) {
   let usage = { requests: 0, reads: 0, writes: 0 };
   const table = createMemoryTable();
   const counting = (methods: readonly string[], field: 'reads' | 'writes') =>
@@ -29,7 +29,11 @@ export function watchedCli() {
       },
     ]);
   const counters = Object.fromEntries([...counting(READS, 'reads'), ...counting(WRITES, 'writes')]);
-  const api = createApi({ store: 'aws', aws: { table: { ...table, ...counters } as Table } });
+  const api = createApi({
+    ...options,
+    store: 'aws',
+    aws: { table: { ...table, ...counters } as Table },
+  });
   const app = createFetchApp(api.http);
   const send = async (request: Request) => await app.fetch(request);
   onTestFinished(async () => {

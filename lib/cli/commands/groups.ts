@@ -5,7 +5,7 @@ import type { Client, GroupInfo } from '../../client/connect.ts';
 import type { Group } from '../../client/resources/group.ts';
 import { backlogOf } from '../../reports/backlog.ts';
 import { errorText } from '../../reports/diagnosis.ts';
-import { loadEach, optional } from '../../reports/loading.ts';
+import { loadEach } from '../../reports/loading.ts';
 import { planDead } from '../../reports/plans.ts';
 import { groupRetriesText, shownSettings } from '../../reports/setting-text.ts';
 import { keyText, leftBehindNote, plural } from '../../reports/units.ts';
@@ -30,7 +30,7 @@ import { updateGuarded, withGuard } from '../shared/guard-removals.ts';
 import { countedListCommand, printPage, withPaging } from '../shared/paging.ts';
 import { progressLines, runChanging } from '../shared/progress.ts';
 import { explainEmptySelection, printErrorCounts, withErrorFlags } from './errors.ts';
-import { keptRows, redriveKept } from './kept.ts';
+import { keptRows, mentionDeadLetters, redriveKept } from './kept.ts';
 import { bodyPreview } from './read.ts';
 import { receive, withReceive } from './receive.ts';
 import { REDRIVE_WAIT_MS } from './redrive-letters.ts';
@@ -108,15 +108,10 @@ export function addGroups(program: Command, context: Context): void {
   addSettings(groups, context, group);
   addDeadListing(groups, context, group);
   addRecovery(groups, context, group);
-  groups.hook('postAction', async (_, command) => {
+  groups.hook('postAction', (_, command) => {
     const [stream = '', name = ''] = command.args;
-    if (!['dead', 'errors', 'redrive'].includes(command.name()) || context.options.json) return;
-    if (command.getOptionValue('waiting')) return;
-    const info = await optional(group(stream, name).info());
-    if (typeof info?.settings['dead_letter_exchange'] === 'string')
-      context.warn(
-        `the dead letters of ${name} are not included${info.kept ? ', except the kept ones' : ''}; for the queue that has them, run "varve queues errors QUEUE" or "varve queues redrive QUEUE --groups"`,
-      );
+    const describe = () => group(stream, name).info();
+    return mentionDeadLetters(context, command, { kind: 'group', describe });
   });
 }
 

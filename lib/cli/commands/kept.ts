@@ -1,16 +1,22 @@
 /** The parts of `dead` and `discard` that queues, groups and exchanges share (SPEC DL27). */
 
+import type { Command } from 'commander';
 import type {
   Exchange,
+  KeptCount,
   KeptMessages,
   KeptSelection,
   Queue,
   RedriveOptions,
 } from '../../client/connect.ts';
+import { commandLine } from '../../reports/command-line.ts';
+import { HIDDEN_NAME } from '../../reports/dead-letter-text.ts';
 import { errorText } from '../../reports/diagnosis.ts';
 import { type KeptFailure, keptFailureOf, keptTotal } from '../../reports/kept.ts';
 import { planKept } from '../../reports/plans.ts';
+import { deadLetterRouteOf, queuesOnRoute } from '../../reports/topology.ts';
 import { keyText, plural } from '../../reports/units.ts';
+import { serviceFlags } from '../shared/advice.ts';
 import { confirmCount } from '../shared/confirm-count.ts';
 import type { Context } from '../shared/context.ts';
 import { type PageFlags, printPage } from '../shared/paging.ts';
@@ -41,7 +47,13 @@ export async function keptRows(
 /** With `--json`, prints the whole messages. */
 export async function listKept(
   context: Context,
-  { source, kind }: { readonly source: Queue | Exchange; readonly kind: 'queue' | 'exchange' },
+  {
+    source,
+    kind,
+  }: {
+    readonly source: Pick<Queue | Exchange, 'kept' | 'describe'>;
+    readonly kind: 'queue' | 'exchange';
+  },
   flags: PageFlags & { readonly key?: string },
 ): Promise<void> {
   const { all: _, ...selection } = flags;
@@ -103,4 +115,31 @@ export async function redriveKept(
       `Redrive ${plural(count, 'kept message')} of ${name}${to ? ` to ${to}` : ''}?`,
   });
   await redriveLetters(context, kept, { ...options, ...bound });
+}
+
+/** A queue or group, with the settings in effect. */
+interface RoutedSource {
+  readonly name: string;
+  readonly settings: Readonly<Record<string, unknown>>;
+  readonly kept?: readonly KeptCount[] | undefined;
+}
+
+/** After `dead`, `errors` and `redrive`, names the queue that has the source's dead letters (SPEC MO22). Only advice, so it never fails the command. */
+export async function mentionDeadLetters(
+  context: Context,
+  command: Command,
+  { kind, describe }: { readonly kind: 'queue' | 'group'; describe(): Promise<RoutedSource> },
+): Promise<void> {
+  if (!['dead', 'errors', 'redrive'].includes(command.name())) return;
+  if (context.options.json || command.getOptionValue('waiting')) return;
+  const source = await describe().catch(() => undefined);
+  const route = source && deadLetterRouteOf(source.settings);
+  if (source === undefined || route === undefined) return;
+  const [queue = 'QUEUE'] = queuesOnRoute(route, []).filter((name) => name !== HIDDEN_NAME);
+  const suggest = (action: string, flags: readonly string[] = []) =>
+    commandLine({ action, names: [queue], flags }, serviceFlags(context));
+  const redrive = suggest('queues redrive', kind === 'group' ? ['--groups'] : []);
+  context.warn(
+    `the dead letters of ${source.name} are not included${source.kept ? ', except the kept ones' : ''}; for the queue that has them, run "${suggest('queues errors')}" or "${redrive}"`,
+  );
 }

@@ -1,7 +1,7 @@
 /** `varve queues`: settings, depth and waiting messages of queues. */
 
 import type { Command } from 'commander';
-import type { Queue, QueueSettings } from '../../client/resources/queue.ts';
+import type { Queue, QueueInfo, QueueSettings } from '../../client/resources/queue.ts';
 import type { ListOptions } from '../../client/resources/resource.ts';
 import type {
   DiscardOptions,
@@ -16,6 +16,7 @@ import { keptTotal } from '../../reports/kept.ts';
 import { optional } from '../../reports/loading.ts';
 import { planWaiting } from '../../reports/plans.ts';
 import { effectiveValues, queueRetriesText, settingsInEffect } from '../../reports/setting-text.ts';
+import { lastingMemo } from '../../reports/source-facts.ts';
 import { keyText, plural } from '../../reports/units.ts';
 import { serviceFlags } from '../shared/advice.ts';
 import {
@@ -43,11 +44,13 @@ import { countedListCommand, printPage, withPaging } from '../shared/paging.ts';
 import { progressLines, runChanging } from '../shared/progress.ts';
 import { inEffect } from '../shared/settings-in-effect.ts';
 import { printErrorCounts, withErrorFlags } from './errors.ts';
-import { discardKept, listKept, redriveKept } from './kept.ts';
+import { discardKept, listKept, mentionDeadLetters, redriveKept } from './kept.ts';
 import { messageLines } from './read.ts';
 import { receive, withReceive } from './receive.ts';
 import { REDRIVE_WAIT_MS, redriveLetters } from './redrive-letters.ts';
 import { retrySelected, withRetry } from './retry.ts';
+
+type Describe = (name: string) => Promise<QueueInfo>;
 
 const EXAMPLES = [
   'create jobs --max-attempts 5',
@@ -130,7 +133,22 @@ export function addQueues(program: Command, context: Context): void {
   withReceive(queues.command('receive <queue>')).action((name, options) =>
     receive(context, queue(name), options),
   );
-  addRemovals(queues, context);
+  // The size of a list and the note after it share one request.
+  const memo = lastingMemo();
+  const describeOnce: Describe = (name) => memo(name, () => queue(name).describe());
+  addRemovals(queues, context, describeOnce);
+  addDeadLetterNote(queues, context, describeOnce);
+}
+
+function addDeadLetterNote(queues: Command, context: Context, describeOnce: Describe): void {
+  queues.hook('postAction', (_, command) => {
+    const [name = ''] = command.args;
+    const describe = async () => {
+      const { effective_settings: settings, kept } = await describeOnce(name);
+      return { name, settings: effectiveValues(settings), kept };
+    };
+    return mentionDeadLetters(context, command, { kind: 'queue', describe });
+  });
 }
 
 async function queueRows(
@@ -243,7 +261,7 @@ async function discard(
   );
 }
 
-function addRemovals(queues: Command, context: Context): void {
+function addRemovals(queues: Command, context: Context, describe: Describe): void {
   withKey(queues.command('get <queue>'))
     .description('show the next waiting messages')
     .option('--max <count>', 'show at most this many', integer, 1)
@@ -258,9 +276,10 @@ function addRemovals(queues: Command, context: Context): void {
     );
   withPaging(withKey(queues.command('dead <queue>')))
     .description('list the dead messages that the queue has kept, and why they failed')
-    .action((name, options) =>
-      listKept(context, { source: context.client.queue(name), kind: 'queue' }, options),
-    );
+    .action((name, options) => {
+      const source = { kept: context.client.queue(name).kept, describe: () => describe(name) };
+      return listKept(context, { source, kind: 'queue' }, options);
+    });
   withYes(withDeadSelection(queues.command('redrive <queue>')))
     .description('move dead letters back to the queues they died in, by default all')
     .option('--dead', 'take the messages that the queue has kept, which `dead` lists')

@@ -21,6 +21,8 @@ export interface WorkRow {
   readonly super_stream?: boolean;
   readonly state: string;
   readonly failing?: boolean;
+  readonly dead?: number;
+  readonly dead_lower_bound?: boolean;
   readonly problems: readonly string[];
   readonly advice?: readonly string[];
   readonly remedies?: readonly RemedyJson[];
@@ -74,6 +76,7 @@ function textOf({ work, consumers, ending }: Report, rowCount: number): string {
     ...row,
     kind: row.super_stream && plain.has(row.name) ? 'super stream group' : row.kind,
     state: shownState(row),
+    dead: row.dead_lower_bound ? `${row.dead}+` : row.dead,
     problems: row.problems.join(', ') || undefined,
   }));
   return [
@@ -86,9 +89,11 @@ function textOf({ work, consumers, ending }: Report, rowCount: number): string {
   ].join('');
 }
 
-/** The remedies belong to the last advice. */
-function adviceLines({ name, advice = [], remedies }: WorkRow): string[] {
-  return [...advice.map((text) => `\n${printable(`${name} ${text}`)}\n`), remedyLines(remedies)];
+/** The remedies follow the last advice, or else the row's problems. */
+function adviceLines({ name, problems, advice, remedies }: WorkRow): string[] {
+  const restated = remedies ? [`${name}: ${problems.join(', ')}`] : [];
+  const texts = advice?.map((text) => `${name} ${text}`) ?? restated;
+  return [...texts.map((text) => `\n${printable(text)}\n`), remedyLines(remedies)];
 }
 
 function holdLines({ name, held }: WorkRow): string {

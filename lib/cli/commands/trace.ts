@@ -11,6 +11,7 @@ import { kindOf, serviceFlags } from '../shared/advice.ts';
 import { examples, integer, position } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { table } from '../shared/format.ts';
+import { PAGE_ROWS, type PageFlags, printPage } from '../shared/paging.ts';
 import { messageLines } from './read.ts';
 
 export function addTrace(program: Command, context: Context): void {
@@ -25,7 +26,12 @@ export function addTrace(program: Command, context: Context): void {
         .conflicts(['key', 'from', 'limit']),
     )
     .option('--from <position>', 'search from an offset, -100, 1h or a time', position)
-    .option('-n, --limit <count>', 'stop after this many', integer)
+    .option(
+      '-n, --limit <count>',
+      `stop after this many (default: ${PAGE_ROWS}, and all with --json)`,
+      integer,
+    )
+    .option('--all', 'show all of them')
     .addHelpText('after', examples('trace orders --key customer-7', 'trace orders --offset 42'))
     .action((stream, { superStream, ...options }) =>
       trace(context, { name: stream, superStream }, options),
@@ -37,19 +43,33 @@ interface Source {
   readonly superStream: boolean | undefined;
 }
 
-async function trace(context: Context, source: Source, options: TraceOptions): Promise<void> {
+async function trace(
+  context: Context,
+  source: Source,
+  flags: TraceOptions & PageFlags,
+): Promise<void> {
   const { client } = context;
   const { name } = source;
+  const { all: _, ...options } = flags;
   if (!('key' in options || 'offset' in options)) throw new UsageError('give --key or --offset');
   const streams = await streamsOf(context, source, options);
-  const limit = ('key' in options && options.limit) || Number.POSITIVE_INFINITY;
   let found = 0;
-  for (const stream of streams) {
-    for await (const one of client.stream(stream).trace(options)) {
-      await context.write(linesOf(context, one, { stream, isNamed: stream !== name }));
-      if (++found === limit) return;
-    }
-  }
+  await printPage<Trace & { readonly stream: string }>(context, flags, {
+    async *load(range) {
+      // The search for one further message could read the whole stream, so `--limit` replaces the range.
+      const search = { ...range, ...options };
+      for (const stream of streams) {
+        for await (const one of client.stream(stream).trace(search)) {
+          yield { ...one, stream };
+          if (++found === search.limit) return;
+        }
+      }
+    },
+    async print(page) {
+      for await (const { stream, ...one } of page)
+        await context.write(linesOf(context, one, { stream, isNamed: stream !== name }));
+    },
+  });
   if (found === 0)
     throw new ClientError(`no retained message of ${name} matches`, {
       code: 'message_not_found',

@@ -1,5 +1,5 @@
 /** Bounds a list for a person by a page, and says what it left out (SPEC MO21). */
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { count } from '../../reports/units.ts';
 import { integer } from './arguments.ts';
 import type { Context } from './context.ts';
@@ -29,7 +29,7 @@ export function withPaging(command: Command): Command {
       `list at most this many (default: ${PAGE_ROWS}, and all with --json)`,
       integer,
     )
-    .addOption(new Option('--all', 'list all of them').conflicts('limit'));
+    .option('--all', 'list all of them');
 }
 
 export function listCommand(group: Command): Command {

@@ -107,7 +107,7 @@ export interface QueueInfo extends QueueEntry {
   readonly dropped: number;
   /** Set if the queue has kept messages. Only `describe` and a list with `counts` return it. */
   readonly kept?: readonly KeptCount[];
-  /** The failed message behind which others wait, in a single-active queue without a backoff. Only `describe` returns it. */
+  /** The failed message behind which others wait, in a single-active queue without a backoff. Only `describe` and a list with `counts` return it. */
   readonly failing_head?: {
     readonly offset: number;
     readonly failures: number;
@@ -117,7 +117,7 @@ export interface QueueInfo extends QueueEntry {
     readonly error?: HandlerError;
   };
   readonly early_eviction?: EarlyEviction;
-  /** With `fairness: key`, the keys with the most messages waiting and in flight. Only `describe` returns them. */
+  /** With `fairness: key`, the keys with the most messages waiting and in flight. Only `describe` and a list with `counts` return them. */
   readonly top_keys?: readonly KeyLoad[];
   /** Set if more keys wait than can take turns. */
   readonly waiting_keys_full?: true;
@@ -136,7 +136,7 @@ export interface QueueListOptions extends ListOptions {
   readonly counts?: boolean;
 }
 
-/** Has counts only if they were requested, and the queue is neither damaged nor being deleted. */
+/** Has counts only if they were requested, and not for a queue that is damaged, is being deleted, or has yet to apply its limits. */
 export type ListedQueue = QueueEntry & Partial<QueueInfo>;
 
 /** A failed message is requeued after the queue's `backoff`, if it has one. A terminal nack dead-letters it. */

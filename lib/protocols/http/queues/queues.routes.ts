@@ -118,7 +118,7 @@ export const queueRoutes: readonly Route[] = [
     tag,
     summary: 'List queues',
     description:
-      'Returns the names and settings of the queues that the caller may read or inspect. With `counts`, each item is the queue’s description, unless the queue is damaged or being deleted. Listing changes nothing, so it counts messages that have expired and are not removed yet.',
+      'Returns the names and settings of the queues that the caller may read or inspect. With `counts`, each item is the queue’s description, unless the queue is damaged, is being deleted, or has yet to apply its limits. Listing changes nothing; to count such a queue, describe it.',
     query: queueListQuery,
     response: cacheableJson('A page of queues.', () =>
       listOf(z.union([queueDescription(), queueEntry()])),
