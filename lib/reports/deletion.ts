@@ -15,6 +15,7 @@ import {
 } from './dependents.ts';
 import type { Extent } from './extent.ts';
 import { countKept, keptNote } from './kept.ts';
+import { type Plan, planOf } from './plans.ts';
 import { plural } from './units.ts';
 
 const NAMES_MAX = 10;
@@ -25,6 +26,8 @@ export interface Effects {
   /** Sentences, which also say what could not be checked. */
   readonly notes: readonly string[];
   readonly extent: Extent;
+  /** Set for a deletion whose messages were counted. It notices a resource that was created again. */
+  readonly recount?: Plan<unknown>['recount'] | undefined;
 }
 
 const NO_EFFECTS: Effects = { notes: [], extent: {} };
@@ -56,6 +59,7 @@ async function joined(pending: readonly (Promise<Effects> | false)[]): Promise<E
   return {
     notes: all.flatMap(({ notes }) => notes).filter(Boolean),
     extent: Object.assign({}, ...all.map(({ extent }) => extent)),
+    recount: all.find(({ recount }) => recount)?.recount,
   };
 }
 
@@ -71,9 +75,12 @@ function namesText(names: readonly string[]): string {
 
 async function ownMessages(client: Client, of: DelayedSelection): Promise<Effects> {
   try {
-    const { id, messages } = await countMessages(client, of);
+    const look = () => countMessages(client, of);
+    const { id, messages } = await look();
+    const identify = async () => ({ own: (await look()).id });
+    const { recount } = planOf({ ids: { own: id }, count: messages, bound: {} }, identify);
     const notes = messages > 0 ? [`It has ${plural(messages, 'message')}.`] : [];
-    return { notes, extent: { [`id ${id}`]: 1, messages } };
+    return { notes, extent: { messages }, recount };
   } catch (error) {
     if (asFields(error)['code'] === 'connection_failed') throw error;
     // A deletion needs no permission to read, and must work on a damaged resource.
@@ -82,7 +89,6 @@ async function ownMessages(client: Client, of: DelayedSelection): Promise<Effect
   }
 }
 
-/** `id` tells the resource from a later one with its name. */
 async function countMessages(
   client: Client,
   { queue, stream, superStream, exchange = '' }: DelayedSelection,

@@ -14,10 +14,11 @@ export function hasOutgrown(shown: Extent, now: Extent): boolean {
   return Object.entries(now).some(([name, count]) => count > (shown[name] ?? 0) * GROWTH_MAX);
 }
 
-export function extentOfRemovals({ resources, complete }: Removals): Extent {
+export function extentOfRemovals({ resources, later, complete }: Removals): Extent {
   const entries = resources.flatMap(({ kind, name, messages }) => [
     [`${kind} ${name}`, 1],
     [`messages of ${kind} ${name}`, messages],
   ]);
-  return { ...Object.fromEntries(entries), uncounted: complete ? 0 : 1 };
+  const named = later.map(({ kind, name }) => [`${kind} ${name}`, 1]);
+  return { ...Object.fromEntries([...entries, ...named]), uncounted: complete ? 0 : 1 };
 }

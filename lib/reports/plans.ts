@@ -8,7 +8,9 @@ import type {
   LetterSelection,
   Queue,
   SearchControls,
+  Stream,
 } from '../client/connect.ts';
+import { optional } from './loading.ts';
 import { count, plural } from './units.ts';
 
 export interface Plan<Bound> {
@@ -21,18 +23,34 @@ export interface Plan<Bound> {
 
 type Counter = (controls?: SearchControls) => Promise<number>;
 
-const REPLACED = 'it was deleted and created again';
+/** By name. An id tells a resource from a later one with its name, in which a bound would select other messages. */
+type Ids = Readonly<Record<string, string | null>>;
 
-function planOf<Bound>(counted: number, bound: Bound, counter: Counter): Plan<Bound> {
+interface Counted<Bound> extends Omit<Plan<Bound>, 'recount'> {
+  /** Of the resources that hold the messages. They must not be read after the bound. */
+  readonly ids: Ids;
+}
+
+/** `counter` is omitted if the selection cannot grow, or if the caller compares the counts itself. */
+export function planOf<Bound>(
+  { ids, count: counted, bound }: Counted<Bound>,
+  identify: () => Promise<Ids>,
+  counter?: Counter,
+): Plan<Bound> {
   return {
     count: counted,
     bound,
     async recount(controls) {
-      const now = await counter(controls);
+      const now = (await counter?.(controls)) ?? counted;
+      if (isReplaced(ids, await identify())) return 'it was deleted and created again';
       if (now <= counted) return undefined;
       return `the selection has grown from ${count(counted)} to ${plural(now, 'message')}`;
     },
   };
+}
+
+function isReplaced(before: Ids, now: Ids): boolean {
+  return Object.entries(before).some(([name, id]) => Object.hasOwn(now, name) && now[name] !== id);
 }
 
 /** For a discard or a redrive of waiting messages. */
@@ -41,15 +59,10 @@ export async function planWaiting(
   selection: LetterSelection,
   controls?: SearchControls,
 ): Promise<Plan<{ readonly before: number }>> {
-  const { published, queue_id: id } = await queue.describe();
-  const bound = { before: published };
+  const { ids, bound } = await lookAtQueue(queue);
+  const identify = async () => (await lookAtQueue(queue)).ids;
   const counter: Counter = (own) => queue.discard({ ...selection, ...bound, ...own, dryRun: true });
-  const plan = planOf(await counter(controls), bound, counter);
-  return {
-    ...plan,
-    recount: async (own) =>
-      (await queue.describe()).queue_id === id ? await plan.recount(own) : REPLACED,
-  };
+  return planOf({ ids, bound, count: await counter(controls) }, identify, counter);
 }
 
 export async function planKept(
@@ -57,20 +70,25 @@ export async function planKept(
   selection: KeptSelection,
   controls?: SearchControls,
 ): Promise<Plan<Pick<KeptSelection, 'bound'>>> {
+  const identify = () => kept.queueIds();
+  const ids = await identify();
   const bound = { bound: await kept.bound() };
   const counter: Counter = (own) => kept.discard({ ...selection, ...bound, ...own, dryRun: true });
-  return planOf(await counter(controls), bound, counter);
+  return planOf({ ids, bound, count: await counter(controls) }, identify, counter);
 }
 
+/** Only the kept messages need ids, because the others are bounded by a time. */
 export async function planDead(
   group: Group,
   selection: DeadSelection,
   controls?: SearchControls,
 ): Promise<Plan<Pick<DeadSelection, 'bound'>>> {
+  const identify = async () => (await optional(group.kept.queueIds())) ?? {};
+  const ids = await identify();
   const { count: counted, bound } = await group.countDead({ ...selection, ...controls });
-  const recount: Counter = async (own) =>
+  const counter: Counter = async (own) =>
     (await group.countDead({ ...selection, bound, ...own })).count;
-  return planOf(counted, { bound }, recount);
+  return planOf({ ids, bound: { bound }, count: counted }, identify, counter);
 }
 
 export interface PurgePlan extends Plan<{ readonly before: number }> {
@@ -83,27 +101,33 @@ export async function planPurge(
   kind: 'stream' | 'queue',
   name: string,
 ): Promise<PurgePlan> {
-  const look = () => (kind === 'stream' ? streamPurge(client, name) : queuePurge(client, name));
-  const { id, ...plan } = await look();
-  return { ...plan, recount: async () => ((await look()).id === id ? undefined : REPLACED) };
+  const look = () =>
+    kind === 'stream' ? lookAtStream(client.stream(name)) : lookAtQueue(client.queue(name));
+  const { text, ...counted } = await look();
+  return { ...planOf(counted, async () => (await look()).ids), text };
 }
 
-/** `id` tells the resource from a later one with its name, in which the bound would select other messages. */
-type PurgeLook = Omit<PurgePlan, 'recount'> & { readonly id: string };
+/** All the messages that a purge would take now. */
+type Look = Counted<PurgePlan['bound']> & Pick<PurgePlan, 'text'>;
 
-async function streamPurge(client: Client, name: string): Promise<PurgeLook> {
-  const { stream_id: id, messages, next } = await client.stream(name).describe();
-  return { id, count: messages, text: plural(messages, 'message'), bound: { before: next } };
+async function lookAtStream(stream: Stream): Promise<Look> {
+  const { name, stream_id: id, messages, next } = await stream.describe();
+  return {
+    ids: { [name]: id },
+    count: messages,
+    text: plural(messages, 'message'),
+    bound: { before: next },
+  };
 }
 
-async function queuePurge(client: Client, name: string): Promise<PurgeLook> {
-  const { queue_id: id, ready, unacknowledged, published } = await client.queue(name).describe();
+async function lookAtQueue(queue: Queue): Promise<Look> {
+  const { name, queue_id: id, ready, unacknowledged, published } = await queue.describe();
   const leased =
     unacknowledged > 0
       ? `, and any of the ${count(unacknowledged)} in flight that return first`
       : '';
   return {
-    id,
+    ids: { [name]: id },
     count: ready + unacknowledged,
     text: `${plural(ready, 'waiting message')}${leased}`,
     bound: { before: published },

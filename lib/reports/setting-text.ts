@@ -30,14 +30,16 @@ export function shownSettings(settings: object): Fields {
 }
 
 /**
- * For a form. A description fills in the default `cap` of a backoff, which depends on its `base`, so sending that cap back
- * with another base would make it a choice (SPEC GS3).
+ * Drops the stored `cap` from a changed backoff whose new `base` exceeds it, so that the service raises it. A description
+ * does not tell a default cap from a chosen one, so any other cap stays (SPEC CF8, GS3).
  */
-export function editableSettings(settings: object): Fields {
-  const shown = shownSettings(settings);
-  const { cap, ...backoff } = asFields(shown['backoff']);
-  const isDefault = millisecondsOf(cap) === defaultCapMs(backOffOf(backoff).baseMs);
-  return isDefault ? { ...shown, backoff } : shown;
+export function withoutOutgrownCap(changes: Fields, stored: Fields): Fields {
+  const { cap, ...backoff } = asFields(changes['backoff']);
+  const before = asFields(stored['backoff']);
+  if (cap === undefined || cap !== before['cap'] || backoff['base'] === before['base'])
+    return changes;
+  const { baseMs, capMs } = backOffOf(changes['backoff']);
+  return baseMs > capMs ? { ...changes, backoff } : changes;
 }
 
 /** For a form, whose fields have hyphens. 0.12.0 lists a policy's keys as they were written. */

@@ -3,10 +3,11 @@ import { isDeepStrictEqual } from 'node:util';
 import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import type { Client } from '../../lib/client/connect.ts';
-import { saveAsking } from '../../lib/console/editing/consent.ts';
+import { type Change, saveAsking } from '../../lib/console/editing/consent.ts';
 import { changeOf, policyEdit, settingsEdit, targetEdit } from '../../lib/console/editing/edits.ts';
 import { saveSchedule, scheduleTexts } from '../../lib/console/editing/schedule-edit.ts';
 import { type Field, operationFields, textsOf } from '../../lib/console/editing/schema-fields.ts';
+import { parseDuration } from '../../lib/core/values/duration.ts';
 import { isFields } from '../../lib/wire/fields.ts';
 import { inProcess } from '../support/api-test.ts';
 import { clientOf, interceptedFetch } from '../support/client/client-api.ts';
@@ -80,14 +81,13 @@ const IMPLIED = {
   format: /^batch_(?:size|window)$/,
 };
 
-/** An object that is created or removed has the defaults of its other fields. A default cap follows its base. */
+/** An object that is created or removed has the defaults of its other fields. A cap gives way to a base that exceeds it. */
 function mayChange(field: string, name: string, [before, after]: object[]): boolean {
   if (name === field || IMPLIED[field]?.test(name)) return true;
   const [setting] = field.split('.');
   if (!before[setting] || !after[setting]) return name.split('.')[0] === setting;
-  const { base, cap } = before['backoff'] ?? {};
-  const isDefaultCap = cap === (/h$|^30m$/.test(base) ? base : '5m');
-  return field === 'backoff.base' && name === 'backoff.cap' && isDefaultCap;
+  if (field !== 'backoff.base' || name !== 'backoff.cap') return false;
+  return parseDuration(after['backoff'].base).ms > parseDuration(before['backoff'].cap).ms;
 }
 
 function withSettings(operation: string, open: (varve: Client, name: string) => object, base = {}) {
@@ -143,6 +143,13 @@ function recording(api): { varve: Client; writes: string[] } {
   return { varve: clientOf(api, { fetch }), writes };
 }
 
+async function saveAccepting(change: Change): Promise<void> {
+  const { signal } = new AbortController();
+  const question = await saveAsking(change, undefined, signal);
+  if (typeof question !== 'string')
+    expect(await saveAsking(change, question, signal)).toBeTypeOf('string');
+}
+
 test.for(Object.keys(KINDS))(
   'CF8: for each %s, an untouched form changes nothing, and an edited field only itself',
   { timeout: 120_000 },
@@ -167,8 +174,7 @@ test.for(Object.keys(KINDS))(
       const description = await read();
       const editable = edit(varve, name, description);
       const texts = textsOf(fields, editable.stored);
-      const save = (form: object) =>
-        saveAsking(changeOf(editable, fields, form), undefined, new AbortController().signal);
+      const save = (form: object) => saveAccepting(changeOf(editable, fields, form));
       writes.length = 0;
 
       await save(texts);
@@ -189,6 +195,28 @@ test.for(Object.keys(KINDS))(
     const numRuns = runs(180);
     await fc.assert(fc.asyncProperty(settingsOf(declared), typed, property), { numRuns });
     expect(edited).toBeGreaterThan(numRuns / 4);
+  },
+);
+
+test.for([
+  [{ base: '10m', cap: '10m' }, { 'backoff.base': '1m' }, '10m'],
+  [{ base: '10m', cap: '1m' }, { 'backoff.factor': '3' }, '1m'],
+  [{ base: '10s' }, { 'backoff.base': '1h' }, '1h'],
+  [{ base: '10s', cap: '10m' }, { 'backoff.base': '1h' }, '1h'],
+  [{ base: '10s' }, { 'backoff.base': '1h', 'backoff.cap': '2m' }, '2m'],
+] as const)(
+  'CF8 GS3: the backoff %j with the edit %j has the cap %s',
+  async ([backoff, typed, cap], { api }) => {
+    const varve = clientOf(api);
+    const queue = varve.queue('jobs');
+    await queue.declare({ backoff });
+    const fields = operationFields(await varve.service.openApi(), KINDS.queue.operation);
+    const editable = settingsEdit(queue, (await queue.describe()).settings);
+    const texts = { ...textsOf(fields, editable.stored), ...typed };
+
+    await saveAccepting(changeOf(editable, fields, texts));
+
+    expect((await queue.describe()).settings).toMatchObject({ backoff: { cap } });
   },
 );
 

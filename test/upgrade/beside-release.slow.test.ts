@@ -269,23 +269,6 @@ describe.skipIf(isUnavailable(LAST_RELEASE))('beside the last release', () => {
     expect((await ok(older, 'PUT /v1/queues/jobs')).effective_settings.max_length.value).toBe(6);
   });
 
-  test('U1 T60: requireRefusal makes no change on its service', async () => {
-    const varve = clientOf(open(createOlderApi, newStorage()));
-    await varve.queue('jobs').declare();
-    await varve.policy('p').set({ pattern: '^none', definition: {} });
-    const options = { requireRefusal: true };
-
-    for (const change of [
-      () => varve.queue('jobs').update({ maxLength: 1 }, options),
-      () => varve.policy('p').set({ pattern: '^other', definition: {} }, options),
-      () => varve.policy('p').delete(options),
-    ])
-      await expect(change()).rejects.toMatchObject({
-        status: 400,
-        message: expect.stringContaining('accept_loss'),
-      });
-  });
-
   test('U1 DL22: a source that it deletes and creates again has no kept messages', async () => {
     const { older, newer } = await withKeptMessages();
 

@@ -6,16 +6,6 @@ export interface ConsentOptions {
   readonly acceptLoss?: boolean | undefined;
 }
 
-export interface RefusalOptions extends ConsentOptions {
-  /** Rejects with 400 on a service of 0.12.0, which would make the change even if it removes messages. */
-  readonly requireRefusal?: boolean | undefined;
-}
-
-/** The query of a request that 0.12.0 rejects, because it does not know `accept_loss`. */
-export function refusalQuery({ requireRefusal }: RefusalOptions = {}): ConsentOptions {
-  return requireRefusal ? { acceptLoss: false } : {};
-}
-
 export function isRefusedLoss(error: unknown): error is ClientError {
   return error instanceof ClientError && error.code === 'would_remove';
 }

@@ -85,6 +85,14 @@ export class KeptMessages {
     return Object.fromEntries(tails);
   }
 
+  /** The id of each keeping queue. Another id means that the source was created again, and that an earlier `bound` is void. */
+  async queueIds(): Promise<Readonly<Record<string, string>>> {
+    const ids: [string, string][] = [];
+    for (const queue of await this.#queues())
+      ids.push([queue.name, (await queue.call<{ readonly queue_id: string }>('GET')).queue_id]);
+    return Object.fromEntries(ids);
+  }
+
   /** Returns all or the selected messages to their queue or group, or moves them to the queue `to`. An exchange's need `to`. */
   async redrive(
     options: KeptSelection & Pick<RedriveOptions, 'to' | 'waitMs' | 'signal' | 'onProgress'> = {},

@@ -3,7 +3,7 @@
 import { rejectNull, type Warning, warningsOf } from '../shared/options.ts';
 import { jsonText } from '../transport/json-request.ts';
 import { notWritten } from '../transport/redirects.ts';
-import { type ConsentOptions, type RefusalOptions, refusalQuery, withConsent } from './consent.ts';
+import { type ConsentOptions, withConsent } from './consent.ts';
 import { declarationOf } from './declaration.ts';
 import {
   checkedPreview,
@@ -76,9 +76,8 @@ export class Policy {
     return this.#resource.call('GET');
   }
 
-  async delete(options: DeleteOptions & RefusalOptions = {}): Promise<void> {
-    const { acceptLoss, requireRefusal, ...given } = rejectNull(options);
-    const query = { ...given, ...refusalQuery({ requireRefusal }) };
+  async delete(options: DeleteOptions & ConsentOptions = {}): Promise<void> {
+    const { acceptLoss, ...query } = rejectNull(options);
     await withConsent(acceptLoss, (consent) => this.#resource.delete({ ...query, ...consent }));
   }
 }

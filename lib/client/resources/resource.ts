@@ -9,7 +9,7 @@ import { apiFields, checkNumbers } from '../shared/options.ts';
 import { jsonRequest } from '../transport/json-request.ts';
 import { retried } from '../transport/retry.ts';
 import { type ClientRequest, pathSegment } from '../transport/transport.ts';
-import { type RefusalOptions, refusalQuery, withConsent } from './consent.ts';
+import { type ConsentOptions, withConsent } from './consent.ts';
 import { parseText } from './group-request.ts';
 
 export interface ListOptions {
@@ -29,7 +29,7 @@ export interface UpdateOptions {
   readonly basedOn?: object | undefined;
 }
 
-export interface ChangeOptions extends UpdateOptions, RefusalOptions {}
+export interface ChangeOptions extends UpdateOptions, ConsentOptions {}
 
 export function updateQuery({ basedOn }: UpdateOptions = {}): object {
   if (!basedOn) return {};
@@ -102,7 +102,7 @@ export class Resource {
     body: object,
     options: ChangeOptions | undefined,
   ): Promise<Result> {
-    const query = { ...updateQuery(options), ...refusalQuery(options) };
+    const query = updateQuery(options);
     return withConsent(options?.acceptLoss, (consent) =>
       this.call(method, { query: { ...query, ...consent }, body }),
     );

@@ -10,6 +10,13 @@ import { Publish } from '../shared/publish.tsx';
 import { BASE_URL, client, credentials, permits } from '../shared/session.ts';
 
 const SAMPLE_WORD = 'hello';
+const PLACEHOLDER = 'STREAM_NAME';
+
+/** The name of a stream that a publish of the user would create. No other name is known to work. */
+function creatableName(): string | undefined {
+  const name = permits.sampleName('write', SAMPLE_WORD);
+  return name !== undefined && permits.may('configure', name) ? name : undefined;
+}
 
 async function send(
   message: OutgoingMessage,
@@ -37,7 +44,8 @@ export function PublishByName(): VNode {
         <Input
           label="Destination"
           name="stream"
-          initial={permits.sampleName('write', SAMPLE_WORD)}
+          initial={creatableName()}
+          placeholder="Its name"
           required
         />
       </div>
@@ -46,8 +54,8 @@ export function PublishByName(): VNode {
 }
 
 export function FirstMessage({ what }: { what: string }): VNode {
-  const name = permits.sampleName('write', SAMPLE_WORD);
-  const mayCreate = name !== undefined && permits.may('configure', name);
+  const name = creatableName();
+  const mayCreate = name !== undefined;
   const none = <NoneFound what={what} />;
   if (!permits.may('write')) return <p class="card empty">{none}</p>;
   return (
@@ -61,7 +69,13 @@ export function FirstMessage({ what }: { what: string }): VNode {
       <div>
         <PublishByName />
       </div>
-      {name !== undefined && <Samples name={name} create={mayCreate} />}
+      {!mayCreate && (
+        <p>
+          In these samples, replace <code>{PLACEHOLDER}</code> with the name of a stream that
+          exists.
+        </p>
+      )}
+      <Samples name={name ?? PLACEHOLDER} create={mayCreate} />
     </Card>
   );
 }

@@ -1,7 +1,7 @@
-/** Makes a change that can remove or repeat messages, but only once the user has accepted that loss (SPEC T39, T61). */
-import type { Preview, RefusalOptions, Removals, Repeat } from '../../client/connect.ts';
+/** Makes a change that can remove or repeat messages, but only once the user has accepted that loss (SPEC T39, T52, T61). */
+import type { ConsentOptions, Preview, Removals, Repeat } from '../../client/connect.ts';
 import { type Extent, extentOfRemovals, hasOutgrown, RECOUNT_NOTE } from '../../reports/extent.ts';
-import { mayRemove, removalNotes, repeatNote } from '../../reports/removals.ts';
+import { removalNotes, repeatNote } from '../../reports/removals.ts';
 import { asFields } from '../../wire/fields.ts';
 
 /** What the user must accept before an action goes on. A run that returns this has changed nothing. */
@@ -13,8 +13,8 @@ export interface Question {
 
 export interface Change {
   /** Returns the confirmation. */
-  save(consent: RefusalOptions): Promise<string>;
-  /** Set if the change can remove messages. Only a service of 0.12.0 is asked, because it does not refuse. */
+  save(consent: ConsentOptions): Promise<string>;
+  /** Set if the change can remove messages. */
   preview?: (() => Promise<Preview>) | undefined;
 }
 
@@ -23,27 +23,29 @@ interface Loss {
   readonly repeats?: readonly Repeat[];
 }
 
-/** Counts again when the user has accepted a question, and returns a new one if the loss has outgrown it. */
+/**
+ * Counts again when the user has accepted a question, and returns a new one if the loss has outgrown it.
+ * It does not wait for a refusal, because a later loss is not refused, and 0.12.0 refuses none.
+ */
 export async function saveAsking(
   { save, preview }: Change,
   accepted: Question | undefined,
   signal: AbortSignal,
 ): Promise<string | Question> {
-  let loss: Loss;
+  const unaccepted = (loss: Loss): Question | undefined => {
+    signal.throwIfAborted();
+    const question = questionOf(loss);
+    return hasOutgrown(accepted?.loss ?? {}, question.loss) ? question : undefined;
+  };
+  const foreseen = preview && unaccepted(await preview());
+  if (foreseen) return foreseen;
   try {
-    return await save(preview ? { requireRefusal: true } : {});
+    return await save({});
   } catch (error) {
-    const { code, status, message, details } = asFields(error);
-    if (code === 'would_remove') loss = details as Loss;
-    else if (preview && status === 400 && /\baccept_loss\b/.test(`${message}`))
-      loss = await preview();
-    else throw error;
+    const { code, details } = asFields(error);
+    if (code !== 'would_remove') throw error;
+    return unaccepted(details as Loss) ?? (await save({ acceptLoss: true }));
   }
-  signal.throwIfAborted();
-  const question = questionOf(loss);
-  const isAccepted = !hasOutgrown(accepted?.loss ?? {}, question.loss);
-  if (!isAccepted) return question;
-  return await save({ acceptLoss: mayRemove(loss.removals) || Boolean(loss.repeats?.length) });
 }
 
 function questionOf({ removals, repeats = [] }: Loss): Required<Question> {

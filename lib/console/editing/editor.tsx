@@ -2,7 +2,7 @@
 
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import type { DelayedSelection, Preview, RefusalOptions } from '../../client/connect.ts';
+import type { ConsentOptions, DelayedSelection, Preview } from '../../client/connect.ts';
 import { removalEffects } from '../../reports/deletion.ts';
 import { Action, type Previewed, type Run } from '../shared/action.tsx';
 import { Input, type Values } from '../shared/forms.tsx';
@@ -130,7 +130,7 @@ export function Delete({
   label?: string;
   name: string;
   resource: {
-    delete(options: RefusalOptions & { readonly ifExists?: boolean }): Promise<void>;
+    delete(options: ConsentOptions & { readonly ifExists?: boolean }): Promise<void>;
     previewDelete?: () => Promise<Preview>;
   };
   /** Set if the resource has messages. */
@@ -152,8 +152,8 @@ export function Delete({
   const preview =
     of &&
     (async (): Promise<Previewed> => {
-      const { notes, extent } = await removalEffects(client, of, 'deletion');
-      return { content: <b>{notes.join(' ')}</b>, run, extent };
+      const { notes, ...counts } = await removalEffects(client, of, 'deletion');
+      return { content: <b>{notes.join(' ')}</b>, run, ...counts };
     });
   return (
     <Action

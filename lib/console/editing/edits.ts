@@ -1,14 +1,14 @@
 /** How each kind of resource is edited: what its form starts with, and the request that saves the changes (SPEC CF8). */
 import type {
   Client,
+  ConsentOptions,
   PolicyEntry,
   Preview,
   Push,
   PushInfo,
-  RefusalOptions,
 } from '../../client/connect.ts';
 import { optional } from '../../reports/loading.ts';
-import { editablePolicy, editableSettings } from '../../reports/setting-text.ts';
+import { editablePolicy, shownSettings, withoutOutgrownCap } from '../../reports/setting-text.ts';
 import { backlogNote, leftBehindNote } from '../../reports/units.ts';
 import { asFields, type Fields } from '../../wire/fields.ts';
 import { changesOf, UNCHANGED } from './changes.ts';
@@ -35,22 +35,26 @@ export function changeOf(
 }
 
 interface Updatable {
-  update(changes: never, options: RefusalOptions & { basedOn: object }): Promise<object>;
+  update(changes: never, options: ConsentOptions & { basedOn: object }): Promise<object>;
   previewUpdate(changes: never): Promise<Preview>;
 }
 
 /** For a stream, super stream, queue or group. */
 export function settingsEdit(resource: Updatable, settings: object): Editable {
+  const stored = shownSettings(settings);
   return {
-    stored: editableSettings(settings),
-    change: (changes) => ({
-      preview: () => resource.previewUpdate(changes),
-      save: async (consent) =>
-        confirmation(
-          'Saved the settings',
-          await resource.update(changes, { basedOn: settings, ...consent }),
-        ),
-    }),
+    stored,
+    change(typed: Fields) {
+      const changes = withoutOutgrownCap(typed, stored) as never;
+      return {
+        preview: () => resource.previewUpdate(changes),
+        save: async (consent) =>
+          confirmation(
+            'Saved the settings',
+            await resource.update(changes, { basedOn: settings, ...consent }),
+          ),
+      };
+    },
   };
 }
 

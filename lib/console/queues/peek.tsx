@@ -3,9 +3,11 @@
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
 import type { DeliveredMessage, QueueInfo } from '../../client/connect.ts';
+import { planWaiting } from '../../reports/plans.ts';
 import { count, plural } from '../../reports/units.ts';
 import { ErrorTypes } from '../groups/error-types.tsx';
 import { Action } from '../shared/action.tsx';
+import { counted } from '../shared/counted.tsx';
 import { Form, Input, type Values } from '../shared/forms.tsx';
 import { Await, Card } from '../shared/layout.tsx';
 import { currentQuery, href, navigate, withQuery } from '../shared/location.ts';
@@ -37,10 +39,10 @@ function useWatched(info: QueueInfo | undefined): unknown {
   const { ready = 0, retrying = 0, published, effective_settings: settings } = info ?? {};
   const isSparing = text || key || (settings?.['expires']?.value ?? null) !== null;
   const watched = useRef<unknown>(undefined);
-  // An opened message stays, although a worker takes it.
+  // An opened message stays although a worker takes it, but not once its offset is that of a new queue.
   if (!at || watched.current === undefined)
     watched.current = isSparing ? [retrying, ready > 0] : [retrying, ready, published];
-  return watched.current;
+  return [watched.current, info?.queue_id];
 }
 
 export function usePeek(name: string, info: QueueInfo | undefined): Loaded<Peeked> {
@@ -191,9 +193,8 @@ export function MessageActions({
   message: DeliveredMessage;
   number?: number;
 }): VNode {
-  const offsets = [message.offset];
-  const discard = async () =>
-    `Discarded ${plural(await client.queue(name).discard({ offsets }), 'message')}.`;
+  const queue = client.queue(name);
+  const selection = { offsets: [message.offset] };
   return (
     <>
       <RedriveLetters
@@ -201,7 +202,7 @@ export function MessageActions({
         label="Redrive message"
         title={`Redrive message ${number}?`}
         hasDestination={mayReturn([message])}
-        only={{ offsets }}
+        only={selection}
       >
         <p>It returns to the queue or group that it died in.</p>
       </RedriveLetters>
@@ -210,7 +211,15 @@ export function MessageActions({
         title={`Discard message ${number}?`}
         isAllowed={permits.may('read', name)}
         tone="danger"
-        run={discard}
+        preview={async (_, signal) =>
+          counted(await planWaiting(queue, selection, { signal }), {
+            verb: 'discard',
+            noun: 'message',
+            selection,
+            run: async (options) =>
+              `Discarded ${plural(await queue.discard({ ...selection, ...options }), 'message')}.`,
+          })
+        }
       >
         <p>It is deleted without being dead-lettered.</p>
       </Action>

@@ -13,6 +13,7 @@ import { TopKeys } from '../groups/top-keys.tsx';
 import { RetryNow, WaitingTypes } from '../groups/waiting.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
+import { totalOf } from '../keys/key-page.tsx';
 import { PageLink } from '../shared/access.tsx';
 import { ReasonInput } from '../shared/counted.tsx';
 import { DelayedSummary } from '../shared/delayed-look.tsx';
@@ -149,8 +150,7 @@ function Actions({ info, verdict, isDeadLetterQueue }: QueueStatus): VNode {
   const { data: hasLetters } = useFollow(
     async (signal) => {
       if (isDeadLetterQueue || info.ready === 0 || !permits.may('read', name)) return false;
-      const { items } = await client.queue(name).errors({ signal });
-      return items.reduce((sum, one) => sum + one.count, 0) > keptTotal(info.kept);
+      return totalOf(await client.queue(name).errors({ signal })) > keptTotal(info.kept);
     },
     [],
     info.ready > 0,

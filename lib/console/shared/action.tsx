@@ -27,10 +27,12 @@ export type Run = (
   accepted: Question | undefined,
 ) => Promise<string | Question>;
 
-/** A run that spares later messages has `recount`. For any other, the dialog compares the `extent` of a second preview. */
+type Recount = Plan<unknown>['recount'];
+
+/** A run that spares later messages has only `recount`. For any other, the dialog also compares the `extent` of a second preview. */
 export type Previewed = { readonly content: Children } & (
-  | { readonly run: Run; readonly recount: Plan<unknown>['recount']; readonly extent?: never }
-  | { readonly run: Run; readonly recount?: never; readonly extent: Extent }
+  | { readonly run: Run; readonly recount: Recount; readonly extent?: never }
+  | { readonly run: Run; readonly recount?: Recount | undefined; readonly extent: Extent }
   | { readonly run: undefined; readonly recount?: never; readonly extent?: never }
 );
 
@@ -217,7 +219,7 @@ async function doubtOf(
   const cautions = accepted ? [] : (check?.(values) ?? []);
   if (cautions.length > 0) return { cautions };
   let change = await shown?.recount?.({ signal });
-  if (shown?.extent) {
+  if (change === undefined && shown?.extent) {
     const now = (await preview?.(values, signal))?.extent;
     if (!now || hasOutgrown(shown.extent, now)) change = 'this has changed since it was counted';
   }

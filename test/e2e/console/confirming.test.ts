@@ -1,6 +1,7 @@
 /** Confirming does what the dialog showed, and its result is reported as it was. */
 import { expect } from 'vitest';
 import type { Client, Queue } from '../../../lib/client/connect.ts';
+import { withKeptJobs } from '../../support/queues/kept-steps.ts';
 import { accept, act, answer, press, region, test, textOf } from './browser.ts';
 
 const jobs = (length: number, key = 'acme') => Array.from({ length }, () => ({ key, text: 'job' }));
@@ -18,6 +19,49 @@ async function withLetters(varve: Client): Promise<Queue> {
   await expect.poll(async () => (await varve.queue('failed').describe()).depth).toBe(3);
   return varve.queue('failed');
 }
+
+test('T39 CF5: nothing is saved after a failed preview, other values or Back', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const queue = await withJobs(varve);
+  const dialog = page.getByRole('dialog');
+  await page.goto(`${url}/#/queues/jobs`);
+
+  await page.route('**/preview', (route) => route.abort(), { times: 1 });
+  await act(page, 'Edit settings', { 'Max length': '2' });
+  await textOf(dialog.getByRole('alert')).toContain('unreachable');
+  expect(await dialog.getByLabel('Go on anyway').count()).toBe(0);
+
+  // The value changes while its preview is under way.
+  const changed = Promise.withResolvers<void>();
+  await page.route('**/preview', (route) => changed.promise.then(() => route.continue()), {
+    times: 1,
+  });
+  await press(dialog, 'Edit settings');
+  await dialog.getByLabel('Max length', { exact: true }).fill('1');
+  changed.resolve();
+  await dialog.locator('form[aria-busy="false"]').waitFor();
+  expect(await dialog.getByLabel('Go on anyway').count()).toBe(0);
+  await press(dialog, 'Edit settings');
+  await textOf(dialog.getByRole('alert')).toContain('about 2 messages');
+  await press(dialog, 'Back');
+
+  const left = Promise.withResolvers<void>();
+  await page.route('**/preview', (route) => left.promise.then(() => route.continue()), {
+    times: 1,
+  });
+  await act(page, 'Edit settings', { Lease: '1h' });
+  await press(dialog, 'Back');
+  const previewed = page.waitForResponse('**/preview');
+  left.resolve();
+  await previewed;
+  await act(page, 'Publish', { Body: 'a later request' });
+  await textOf(page.getByRole('status')).toContain('Stored');
+  const { settings, depth } = await queue.describe();
+  expect([settings, depth]).toEqual([{}, 4]);
+});
 
 test.for([
   ['?key=acme', 'Discard'],
@@ -250,6 +294,27 @@ test('CF5 CF7: Purge spares a queue that was created again, and needs messages',
   await textOf(dialog).toContain('no messages to purge');
   expect(await dialog.getByRole('button', { name: 'Purge' }).isDisabled()).toBe(true);
 });
+
+test.for([
+  ['jobs', 'Discard kept'],
+  ['jobs?letter=0+varve.dead.jobs', 'Discard message'],
+  ['jobs', 'Delete'],
+])(
+  'CF7: in %s, %s spares a queue that was created again',
+  async ([view, label], { page, url, varve }) => {
+    const queue = await withKeptJobs(varve);
+    const dialog = page.getByRole('dialog');
+    await page.goto(`${url}/#/queues/${view}`);
+    await press(page, label);
+    await dialog.locator('button[type="submit"]:enabled').waitFor();
+
+    await queue.delete();
+    await withKeptJobs(varve);
+    await confirmAgain(page, label, /deleted and created again/);
+
+    expect(await queue.describe()).toMatchObject({ depth: 1, kept: [{ messages: 3 }] });
+  },
+);
 
 test('CF4: Delete names what depends on the resource', async ({ page, url, varve }) => {
   const message = { key: 'a', text: 'a' };

@@ -3,7 +3,7 @@ import { connectAsync } from 'mqtt';
 import { expect } from 'vitest';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
-import { act, audit, follow, press, region, test, textOf } from './browser.ts';
+import { accept, act, audit, follow, press, region, test, textOf } from './browser.ts';
 
 const rows = (scope) => scope.locator('tbody tr');
 const done = (page, text) => textOf(page.getByRole('status')).toContain(text);
@@ -27,6 +27,7 @@ test('create and edit a stream, its group and a push target', async ({ page, url
   await press(page.getByRole('dialog'), 'Create stream');
   await follow(page, 'Settings');
   await act(page, 'Edit settings', { 'Max age': '', 'Max length': '100' });
+  await accept(page, 'Edit settings');
   await done(page, 'Saved');
   expect((await varve.stream('orders').describe()).settings).toEqual({ max_length: 100 });
 
@@ -68,6 +69,7 @@ test('create a queue, an exchange, a binding and a policy', async ({ page, url, 
   await page.getByLabel('Name', { exact: true }).fill('jobs');
   await press(page.getByRole('dialog'), 'Create queue');
   await act(page, 'Edit settings', { 'Max attempts': '4' });
+  await accept(page, 'Edit settings');
   await done(page, 'Saved');
   await act(page, 'Publish', { Priority: '4' });
   await done(page, 'Stored');
@@ -96,7 +98,9 @@ test('create a queue, an exchange, a binding and a policy', async ({ page, url, 
     'Apply to': 'queues',
     'Max length': '9',
   });
+  await accept(page, 'Create policy');
   await act(page, 'Edit', { 'Message ttl': '1h' });
+  await accept(page, 'Save');
   await textOf(rows(page)).toMatch(/queues.*max-length: 9.*message-ttl/s);
   await act(page, 'Create policy', { Name: 'cap', Pattern: '.' });
   await rejected(page, 'Name', /exists/);

@@ -7,7 +7,7 @@ import { connect } from '../../../lib/client/connect.ts';
 import { startServer } from '../../../lib/testing/start-server.ts';
 import { sign, TOKEN_SETTINGS } from '../../support/tokens.ts';
 import { readSource } from '../../tidy/source-files.ts';
-import { act, test, textOf } from './browser.ts';
+import { accept, act, test, textOf } from './browser.ts';
 
 const [, SCOPE, RECIPE] = /## A feed for each user.*?--scope '(.*?)'.*?```js\n(.*?)```/s.exec(
   readSource('docs/recipes.md').text,
@@ -104,5 +104,6 @@ test('T3: the console shows the warning about a small limit', async ({ page, url
   await varve.superStream('clicks').declare({ partitions: 2 });
   await page.goto(`${url}/#/super-streams/clicks/settings`);
   await act(page, 'Edit settings', { 'Max length': '10' });
+  await accept(page, 'Edit settings');
   await textOf(page.locator('body')).toContain('max_length 10 is far below one segment');
 });

@@ -6,6 +6,7 @@ import {
   withKeptLetters,
 } from '../../support/queues/kept-steps.ts';
 import { act, audit, region, test, textOf } from './browser.ts';
+import { search } from './dead-steps.ts';
 
 test('DL27: the overview leads to a queue, which redrives its kept jobs', async ({
   page,
@@ -23,6 +24,24 @@ test('DL27: the overview leads to a queue, which redrives its kept jobs', async 
 
   await textOf(page.getByRole('status')).toContain('Moved 3 messages');
   expect(await jobs.describe()).toMatchObject({ depth: 4 });
+});
+
+test('DL27 CF5: a search for text hides the actions that would take more than it shows', async ({
+  page,
+  url,
+  varve,
+}) => {
+  await withKeptJobs(varve);
+  const kept = region(page, 'Kept messages');
+  const actions = kept.getByRole('button', { name: /^(?:Redrive|Discard) kept$/ });
+  await page.goto(`${url}/#/queues/jobs`);
+  await textOf(kept).toContain('order of ada');
+  expect(await actions.count()).toBe(2);
+
+  await search(page, 'Text in key, headers or body', 'of bob');
+
+  await textOf(kept).toMatch(/^(?!.*order of ada).*order of bob/s);
+  expect(await actions.count()).toBe(0);
 });
 
 test('DL27: a group discards only its own letters', async ({ page, url, varve }) => {

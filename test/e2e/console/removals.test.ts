@@ -14,7 +14,7 @@ import { accept, act, audit, press, test, textOf } from './browser.ts';
 const ACCEPT = 'Go on anyway';
 const jobs = (length: number) => Array.from({ length }, () => ({ text: 'job' }));
 
-test('T39: a tighter limit is saved only once its refusal is accepted', async ({
+test('T39: a tighter limit is saved only once its loss is accepted', async ({
   page,
   url,
   varve,
@@ -22,8 +22,6 @@ test('T39: a tighter limit is saved only once its refusal is accepted', async ({
   const stream = varve.stream('history');
   await stream.declare({ segmentMaxBytes: 1 });
   for (const text of ['a', 'b', 'c']) await stream.publish({ text });
-  const previews: string[] = [];
-  page.on('request', (one) => one.url().includes('/preview') && previews.push(one.url()));
   await page.goto(`${url}/#/streams/history/settings`);
   const dialog = page.getByRole('dialog');
 
@@ -41,7 +39,27 @@ test('T39: a tighter limit is saved only once its refusal is accepted', async ({
   await accept(page, 'Edit settings');
   await textOf(page.locator('.toast')).toContain('Saved the settings');
   expect(await stream.describe()).toMatchObject({ first: 2 });
-  expect(previews).toEqual([]);
+});
+
+async function limitLater(page, url: string, varve): Promise<void> {
+  const queue = varve.queue('jobs');
+  await queue.declare();
+  await queue.publish(jobs(10));
+  await page.goto(`${url}/#/queues/jobs/settings`);
+  await textOf(page.locator('h1')).toBe('jobs');
+
+  await act(page, 'Edit settings', { 'Message ttl': '1h' });
+  await textOf(page.getByRole('dialog').getByRole('alert')).toContain(
+    '"jobs" would lose no message at once, but the change can remove messages later (message_ttl)',
+  );
+  expect((await queue.describe()).settings).toEqual({});
+  await accept(page, 'Edit settings');
+  await expect.poll(() => queue.describe()).toMatchObject({ settings: { message_ttl: '1h' } });
+  await page.getByRole('dialog').waitFor({ state: 'hidden' });
+}
+
+test('T39 T52: so is a limit that removes messages only later', async ({ page, url, varve }) => {
+  await limitLater(page, url, varve);
 });
 
 test('T39: so are a policy and its deletion', async ({ page, url, varve }) => {
@@ -72,6 +90,7 @@ async function lowerLimit(page, url: string, varve): Promise<void> {
   await queue.declare();
   await queue.publish(jobs(101));
   await page.goto(`${url}/#/queues/growing/settings`);
+  await textOf(page.locator('h1')).toBe('growing');
   const dialog = page.getByRole('dialog');
 
   await act(page, 'Edit settings', { 'Max length': '1' });
@@ -92,7 +111,7 @@ test('T61 CF7: a loss that has grown needs its own tick', async ({ page, url, va
 });
 
 test.skipIf(isUnavailable(LAST_RELEASE))(
-  'T39 CF8: on a service of 0.12.0, a loss is asked about too, and a policy keeps its keys',
+  'T39 T52 CF8: on a service of 0.12.0, a loss is asked about too, and a policy keeps its keys',
   async ({ page, url }) => {
     using checkout = unpackRelease(LAST_RELEASE);
     using folder = temporaryFolder();
@@ -118,6 +137,8 @@ test.skipIf(isUnavailable(LAST_RELEASE))(
     await textOf(dialog.getByRole('alert')).toContain('unreachable');
     expect((await varve.queue('growing').describe()).settings).toEqual({ max_length: 1 });
     await press(dialog, 'Back');
+
+    await limitLater(page, url, varve);
 
     const policy = varve.policy('keep');
     await policy.set({ pattern: '^logs', definition: { max_age: '7D', max_length: 5_000 } });

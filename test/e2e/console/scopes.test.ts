@@ -28,7 +28,7 @@ const test = base.extend('site', async ({ page }, { onCleanup }) => {
   });
   const { url } = server;
   const root = connect({ url, username: 'root', password: PASSWORD });
-  await root.stream('shop.hello').declare();
+  await root.stream('shop.orders').declare();
   await root.queue('bank.failed').declare();
   await root.queue('shop.jobs').declare({ deadLetterQueue: 'bank.failed' });
   await root.queue('shop.jobs').publish({ key: 'acme', text: 'a job' });
@@ -63,10 +63,15 @@ test('MO15 MO16: a user who may only write can publish, and is not told that not
   await textOf(main).toContain('You may not see streams or queues.');
   await audit(page, 'write-only');
 
-  await act(page, 'Publish', { Body: 'from the form' });
-  await textOf(page.getByRole('status')).toBe('Published to shop.hello.');
-  for (const sample of await page.locator('pre').allInnerTexts()) await runSample(sample);
-  expect(await root.stream('shop.hello').describe()).toMatchObject({ messages: 3 });
+  await press(page, 'Publish');
+  expect(await page.getByLabel('Destination', { exact: true }).inputValue()).toBe('');
+  await press(page.getByRole('dialog'), 'Back');
+  await act(page, 'Publish', { Destination: 'shop.orders', Body: 'from the form' });
+  await textOf(page.getByRole('status')).toBe('Published to shop.orders.');
+  await textOf(main).toContain('replace STREAM_NAME with the name of a stream that exists');
+  for (const sample of await page.locator('pre').allInnerTexts())
+    await runSample(sample.replace('STREAM_NAME', 'shop.orders'));
+  expect(await root.stream('shop.orders').describe()).toMatchObject({ messages: 3 });
   await act(page, 'Publish', { Kind: 'queue', Destination: 'shop.jobs', Body: 'a second job' });
   await textOf(page.getByRole('status')).toBe('Published to shop.jobs.');
 

@@ -16,6 +16,18 @@ test.for([
   },
 );
 
+test('IN28 T54: a policy that overlaps another warns once', async ({ page, url, varve }) => {
+  await varve.queue('jobs').declare();
+  await varve.policy('a').set({ pattern: '^jobs', definition: { 'max-length': 5 } });
+  await page.goto(`${url}/#/policies`);
+  const toast = page.locator('.toast');
+
+  await act(page, 'Create policy', { Name: 'b', Pattern: '^jobs', Priority: '1', Lease: '1min' });
+
+  await textOf(toast).toContain('Saved the policy');
+  expect((await toast.innerText()).match(/"b" and "a" both match/g)).toHaveLength(1);
+});
+
 test.for([
   ['policies', 'Create policy', { Pattern: '^jobs', Lease: '1min' }, '"a" and "b" both match'],
   ['queues', 'Create queue', { 'Message ttl': '3600' }, '3600 means 3600 milliseconds'],
