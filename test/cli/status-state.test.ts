@@ -263,6 +263,27 @@ test('Q41: expired messages do not make a queue stuck', async () => {
   expect(await varve('status --check')).toMatchObject({ code: 0, err: '' });
 });
 
+test('Q41: a list counts the queues that are within their limits', async () => {
+  const { api, client } = setUp();
+  const limits = [
+    { messageTtl: '1h' },
+    { maxLength: 10 },
+    { maxLengthBytes: '1MiB' },
+    { maxPriority: 3 },
+    { expires: '1h' },
+  ];
+  for (const [at, settings] of limits.entries()) {
+    const queue = client.queue(`q${at}`);
+    await queue.declare(settings);
+    for (const text of ['a', 'b', 'c']) await queue.publish({ text });
+    await queue.receive({ max: 1 });
+  }
+  await api.clock.advance(1_000);
+
+  const listed = await Array.fromAsync(client.queues({ counts: true }));
+  expect(listed.map(({ depth }) => depth)).toEqual(limits.map(() => 3));
+});
+
 test('Q41: a page with counts ends at 1 MiB', async () => {
   const { api, client } = setUp();
   // JSON takes six bytes for a control character.
