@@ -1,7 +1,8 @@
 /** Groups of the reference store: plain maps, updated by the core functions. */
+
+import { applyGroupChange, type GroupContent } from '../../lib/core/groups/apply-change.ts';
 import { classOf, isDropped, rowOffset } from '../../lib/core/groups/delivery-row.ts';
 import type { MemberName } from '../../lib/core/groups/group.ts';
-import { applyGroupChange, type GroupContent } from '../../lib/core/groups/group-change.ts';
 import {
   newGroupState,
   newLaneState,

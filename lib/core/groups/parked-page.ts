@@ -2,6 +2,8 @@
  * Keeps the first page of the shared index current across a process's own writes, so that it need not be read again
  * (PROTOCOL R22). The page is always a prefix of that index, but it can be shorter than a read would return.
  */
+
+import { totalsAfter } from './apply-change.ts';
 import {
   byDueTime,
   countOfRows,
@@ -12,7 +14,7 @@ import {
   isSharedParked,
 } from './delivery-row.ts';
 import type { GroupSettings } from './group.ts';
-import { type RowChange, totalsAfter, touchesRows, unchangedRows } from './group-change.ts';
+import { type RowChange, touchesRows, unchangedRows } from './group-change.ts';
 import { type GroupState, type RowTotals, sharedParked } from './group-state.ts';
 
 /** The most rows that one write parks or unparks. Each takes three items of the transaction. */

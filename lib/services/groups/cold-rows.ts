@@ -3,6 +3,7 @@
  * retention has removed from the group, so that they are reported even if no member is receiving (SPEC S19).
  */
 
+import { totalsAfter } from '../../core/groups/apply-change.ts';
 import {
   type DeliveryRow,
   isDropped,
@@ -11,7 +12,7 @@ import {
   runsOfRows,
 } from '../../core/groups/delivery-row.ts';
 import { isOverLimit, killDelivery } from '../../core/groups/fail-delivery.ts';
-import { type GroupChange, totalsAfter } from '../../core/groups/group-change.ts';
+import type { GroupChange } from '../../core/groups/group-change.ts';
 import type { ColdCounts } from '../../core/groups/group-counts.ts';
 import {
   NO_TOTALS,

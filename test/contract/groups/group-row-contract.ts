@@ -1,11 +1,8 @@
 /** The contract for delivery rows, seeks and scheduled group work. */
 import { expect, test } from 'vitest';
+import { changedState } from '../../../lib/core/groups/apply-change.ts';
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
-import {
-  changedState,
-  ROW_CHANGES_MAX,
-  rowChanges,
-} from '../../../lib/core/groups/group-change.ts';
+import { ROW_CHANGES_MAX, rowChanges } from '../../../lib/core/groups/group-change.ts';
 import { newLaneState } from '../../../lib/core/groups/group-state.ts';
 import { runOf, runsOf } from '../../../lib/core/groups/offset-runs.ts';
 import {

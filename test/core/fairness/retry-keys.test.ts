@@ -1,10 +1,7 @@
 import { expect, test } from 'vitest';
 import { NOTES_MAX, retryKeysOf } from '../../../lib/core/fairness/retry-keys.ts';
-import {
-  changedState,
-  fitsOneWrite,
-  nextVersionOf,
-} from '../../../lib/core/groups/group-change.ts';
+import { changedState } from '../../../lib/core/groups/apply-change.ts';
+import { fitsOneWrite, nextVersionOf } from '../../../lib/core/groups/group-change.ts';
 import { newGroupState } from '../../../lib/core/groups/group-state.ts';
 import { claimOf, NOW_MS, rowOf } from '../groups/views.ts';
 

@@ -3,14 +3,10 @@
  * message's history and checks the group against it.
  */
 import { expect } from 'vitest';
+import { applyGroupChange, type GroupContent } from '../../../lib/core/groups/apply-change.ts';
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
 import type { GroupSettings } from '../../../lib/core/groups/group.ts';
-import {
-  applyGroupChange,
-  type GroupChange,
-  type GroupContent,
-  rowKey,
-} from '../../../lib/core/groups/group-change.ts';
+import { type GroupChange, rowKey } from '../../../lib/core/groups/group-change.ts';
 import { type Claim, NO_REQUEST, newGroupState } from '../../../lib/core/groups/group-state.ts';
 import { type GroupView, viewAfter } from '../../../lib/core/groups/group-view.ts';
 import { joinChanges } from '../../../lib/core/groups/join-changes.ts';

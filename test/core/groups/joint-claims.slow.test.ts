@@ -1,6 +1,6 @@
 /** A joint plan must give the claims and the state that planning its receives in turn gives. */
 import { expect, test } from 'vitest';
-import { applyGroupChange } from '../../../lib/core/groups/group-change.ts';
+import { applyGroupChange } from '../../../lib/core/groups/apply-change.ts';
 import { NO_REQUEST } from '../../../lib/core/groups/group-state.ts';
 import { viewAfter } from '../../../lib/core/groups/group-view.ts';
 import { joinAll } from '../../../lib/core/groups/join-changes.ts';

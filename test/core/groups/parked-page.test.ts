@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { totalsAfter } from '../../../lib/core/groups/apply-change.ts';
 import { byDueTime } from '../../../lib/core/groups/delivery-row.ts';
-import { rowChanges, totalsAfter } from '../../../lib/core/groups/group-change.ts';
+import { rowChanges } from '../../../lib/core/groups/group-change.ts';
 import { NO_TOTALS } from '../../../lib/core/groups/group-state.ts';
 import { PARKED_PAGE, pageAfter } from '../../../lib/core/groups/parked-page.ts';
 import { seededRandom } from '../../support/seeded-random.ts';

@@ -1,7 +1,8 @@
 /** A restore can keep a row under a key without the root's record of it. */
 import { expect, test } from 'vitest';
 import { retryKeysOf } from '../../../lib/core/fairness/retry-keys.ts';
-import { changedState, rowChanges } from '../../../lib/core/groups/group-change.ts';
+import { changedState } from '../../../lib/core/groups/apply-change.ts';
+import { rowChanges } from '../../../lib/core/groups/group-change.ts';
 import { newGroupState } from '../../../lib/core/groups/group-state.ts';
 import { planRewind, rewindOffset } from '../../../lib/core/groups/plan-rewind.ts';
 import { NOW_MS, rowOf } from './views.ts';

@@ -1,6 +1,7 @@
 /** Expression cases for the store's group writes: claims, settlements, members, seeks and rows. */
 
-import { changedState, type GroupChange } from '../../../lib/core/groups/group-change.ts';
+import { changedState } from '../../../lib/core/groups/apply-change.ts';
+import type { GroupChange } from '../../../lib/core/groups/group-change.ts';
 import { type GroupState, newGroupState } from '../../../lib/core/groups/group-state.ts';
 import { groupUpdate } from '../../../lib/stores/aws/groups/group-update.ts';
 import {

@@ -7,13 +7,13 @@
 
 import type { RetryKey } from '../../../core/fairness/lines.ts';
 import { notesOf, retryKeysOf } from '../../../core/fairness/retry-keys.ts';
+import { totalsAfter } from '../../../core/groups/apply-change.ts';
 import {
   type ClaimChange,
   equalClaims,
   type GroupChange,
   type RowChange,
   type Structure,
-  totalsAfter,
 } from '../../../core/groups/group-change.ts';
 import {
   type GroupState,

@@ -1,8 +1,9 @@
 /** Lanes of a group (PROTOCOL R21). Each is an item in the format of the hot item, kept until the group is swept. */
 
+import { changedState } from '../../../core/groups/apply-change.ts';
 import { type DeliveryRow, runsOfRows } from '../../../core/groups/delivery-row.ts';
 import type { GroupId } from '../../../core/groups/group.ts';
-import { changedState, type GroupChange } from '../../../core/groups/group-change.ts';
+import type { GroupChange } from '../../../core/groups/group-change.ts';
 import { type GroupState, laneOfClaim, newLaneState } from '../../../core/groups/group-state.ts';
 import type { Lane } from '../../../core/groups/group-view.ts';
 import { without } from '../../../core/groups/offset-runs.ts';

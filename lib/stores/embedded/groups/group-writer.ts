@@ -7,21 +7,19 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { assert } from '../../../core/assert.ts';
 import { retryKeysIn, withRetryKeys } from '../../../core/fairness/retry-keys.ts';
 import {
+  changedLanes,
+  changedState,
+  preconditionsHold,
+  totalsAfter,
+} from '../../../core/groups/apply-change.ts';
+import {
   classOf,
   type DeliveryRow,
   isKeyRetry,
   rowOffset,
 } from '../../../core/groups/delivery-row.ts';
 import type { GroupId, GroupSettings, MemberName } from '../../../core/groups/group.ts';
-import {
-  changedLanes,
-  changedState,
-  equalRows,
-  type GroupChange,
-  preconditionsHold,
-  type RowChange,
-  totalsAfter,
-} from '../../../core/groups/group-change.ts';
+import { equalRows, type GroupChange, type RowChange } from '../../../core/groups/group-change.ts';
 import {
   type GroupState,
   newGroupState,
