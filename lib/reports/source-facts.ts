@@ -12,10 +12,10 @@ import { loadQueueExcess } from './storage.ts';
 import {
   type DeadLetterRoute,
   deadLetterRouteOf,
+  destinationsOf,
   diagnoseRoute,
   isDirect,
   loadBindings,
-  queuesOnRoute,
 } from './topology.ts';
 
 /** Shares one result among the sources that need it. The caller decides how long it stays valid, which is briefly for `counts`. */
@@ -25,8 +25,30 @@ export type Memo = <Value>(
   kind?: 'counts',
 ) => Promise<Value>;
 
-/** A source's part of the letters in a queue. */
-type Share = (counts: ErrorCounts) => Omit<Letters, 'queue'>;
+/** A queue or group whose dead letters are sought. */
+interface Origin {
+  /** The queue, or the group's stream or partitions. */
+  readonly names: readonly string[];
+  readonly hasTtl: boolean;
+  /** How many of a queue's counted letters died here. */
+  share(counts: ErrorCounts): number;
+  /** Whether a queue of this depth can have further ones. */
+  isUnattributed(counts: ErrorCounts, depth: number): boolean;
+}
+
+/** Where a dead-letter route leads. */
+interface Destinations {
+  readonly names: readonly string[];
+  /** It also leads to a name that the caller may not inspect. */
+  readonly isHidden: boolean;
+}
+
+/** A queue that a source's letters can reach. */
+interface Stop {
+  readonly queue: QueueInfo;
+  /** Where its own letters go. */
+  readonly onward: readonly string[];
+}
 
 /** For one survey: no result expires. */
 export function lastingMemo(): Memo {
@@ -59,7 +81,7 @@ export class FactLoader {
       isDeadLetterQueue,
       // The source's own count is the more recent one, if the keeping queue's description was shared.
       keeping: kept && keeping && { ...keeping, depth: kept.messages },
-      ...(await this.#followRoute(route, (counts) => queueShare(counts, info))),
+      ...(await this.#followRoute(route, queueOrigin(info))),
       checks: await this.#checkRoute(route),
       excess: await loadQueueExcess(this.#client, info),
     };
@@ -68,9 +90,9 @@ export class FactLoader {
   async ofGroup(described: DescribedGroup, nowMs: number): Promise<GroupFacts> {
     const { source, info } = described;
     const route = deadLetterRouteOf(info.settings);
-    const share: Share = (counts) => groupShare(counts, source, info);
+    const origin = groupOrigin(source, info);
     const kept = await loadEach(info.kept ?? [], undefined, ({ queue, messages }) =>
-      this.#lettersIn({ name: queue, depth: messages }, share),
+      this.#lettersIn({ name: queue, depth: messages }, origin),
     );
     const retries = await diagnoseRetries(this.#client, described, nowMs);
     return {
@@ -78,7 +100,7 @@ export class FactLoader {
       source,
       info,
       kept,
-      ...(await this.#followRoute(route, share)),
+      ...(await this.#followRoute(route, origin)),
       checks: [...retries, ...(await this.#checkRoute(route))],
       nowMs,
     };
@@ -98,45 +120,82 @@ export class FactLoader {
     );
   }
 
-  async #followRoute(route: DeadLetterRoute | undefined, share: Share): Promise<DeadLetterFacts> {
-    if (route === undefined) return { deadLetters: [], isRouteHidden: false };
-    const bindings = await this.#memo(`bindings ${route.exchange}`, () =>
-      loadBindings(this.#client, route.exchange),
+  /** The names on the route that the caller may inspect. */
+  async destinations(route: DeadLetterRoute | undefined): Promise<Destinations> {
+    if (route === undefined) return { names: [], isHidden: false };
+    const all = await destinationsOf(route, (exchange) =>
+      this.#memo(`bindings ${exchange}`, () => loadBindings(this.#client, exchange)),
     );
     const { may, sight } = await this.#memo('permits', async () =>
       permitsOf((await this.#client.service.whoami()).scopes),
     );
-    const names = queuesOnRoute(route, bindings);
-    const visible = names.filter((name) => name !== HIDDEN_NAME && may('inspect', name));
+    const names = all.filter((name) => name !== HIDDEN_NAME && may('inspect', name));
     // A list omits the bindings whose destinations the caller may not see.
-    const mayLackBindings = names.length === 0 && !isDirect(route) && sight !== 'all';
+    const mayLackBindings = all.length === 0 && !isDirect(route) && sight !== 'all';
+    return { names, isHidden: names.length < all.length || mayLackBindings };
+  }
+
+  async #followRoute(route: DeadLetterRoute | undefined, origin: Origin): Promise<DeadLetterFacts> {
+    const { names, isHidden } = await this.destinations(route);
+    const stops = await this.#stopsFrom(names, origin);
+    const returning = retryLoop(stops, origin);
+    const holding = stops.filter(({ queue }) => queue.depth > 0 && !returning.has(queue.name));
     return {
-      deadLetters: await this.#deadLetters(visible, share),
-      isRouteHidden: visible.length < names.length || mayLackBindings,
+      deadLetters: await loadEach(holding, undefined, ({ queue }) => {
+        const before = stops.filter(({ onward }) => onward.includes(queue.name));
+        return this.#lettersIn(queue, origin, before);
+      }),
+      isRouteHidden: isHidden,
     };
   }
 
-  /** Only letters that wait for a person count. A queue that has workers, or dead-letters in turn, is a further step of the work. */
-  async #deadLetters(names: readonly string[], share: Share): Promise<Letters[]> {
-    return await loadEach(names, undefined, async (name) => {
-      const queue = await this.#describe(name);
-      if (queue === undefined || queue.depth === 0 || !isUnconsumed(queue)) return undefined;
-      if (deadLetterRouteOf(effectiveValues(queue.effective_settings))) return undefined;
-      return await this.#lettersIn(queue, share);
-    });
+  /** The queues with these names, and those that they pass their letters on to. One with workers is a further step of the work. */
+  async #stopsFrom(first: readonly string[], origin: Origin): Promise<Stop[]> {
+    const stops: Stop[] = [];
+    const names = new Set(first);
+    for (const name of names) {
+      const queue = origin.names.includes(name) ? undefined : await this.#describe(name);
+      if (queue === undefined || !isUnconsumed(queue)) continue;
+      const route = deadLetterRouteOf(effectiveValues(queue.effective_settings));
+      const { names: onward } = await this.destinations(route);
+      for (const next of onward) names.add(next);
+      stops.push({ queue, onward });
+    }
+    return stops;
   }
 
-  /** A count reads the messages, so it is shared while the depth stays the same. */
+  /**
+   * A count reads the messages, so it is shared while they stay the same. It names only where a letter died last, so any
+   * letter of the stops `before` can be the origin's.
+   */
   async #lettersIn(
-    { name, depth }: Pick<QueueInfo, 'name' | 'depth'>,
-    share: Share,
+    queue: Pick<QueueInfo, 'name' | 'depth'> & Partial<QueueInfo>,
+    origin: Origin,
+    before: readonly Stop[] = [],
   ): Promise<Letters | undefined> {
-    const counts = await this.#memo(`letters ${depth} ${name}`, () =>
+    const { name, depth, queue_id: id, published } = queue;
+    const counts = await this.#memo(`letters ${JSON.stringify([name, depth, id, published])}`, () =>
       readable(this.#client.queue(name).errors()),
     );
-    const own = counts ? share(counts) : { messages: 0, isPartial: true };
-    return own.messages > 0 || own.isPartial ? { queue: name, ...own } : undefined;
+    if (counts === undefined) return { queue: name, messages: 0, isPartial: true };
+    const messages = origin.share(counts);
+    const isPassedOn = before.some((stop) => queueOrigin(stop.queue).share(counts) > 0);
+    const isPartial = isPassedOn || origin.isUnattributed(counts, depth);
+    return messages > 0 || isPartial ? { queue: name, messages, isPartial } : undefined;
   }
+}
+
+function hasTtl({ effective_settings: settings }: QueueInfo): boolean {
+  return (settings['message_ttl']?.value ?? null) !== null;
+}
+
+/** The stops that lead back to the origin, in a loop that a TTL drives. Their letters are retries, which are not dead. */
+function retryLoop(stops: readonly Stop[], origin: Origin): ReadonlySet<string> {
+  const passing = stops.filter(({ queue }) => origin.hasTtl || hasTtl(queue));
+  const returning = new Set(origin.names);
+  for (const name of returning)
+    for (const { queue, onward } of passing) if (onward.includes(name)) returning.add(queue.name);
+  return returning;
 }
 
 /** Like {@link optional}. A damaged queue reports its damage itself, and must hide no other source. */
@@ -150,19 +209,33 @@ function totalOf(counts: readonly { readonly count: number }[] = []): number {
   return counts.reduce((sum, { count }) => sum + count, 0);
 }
 
-/** A service before 0.13.0 attributes only the letters of groups. */
-function queueShare(counts: ErrorCounts, { name }: QueueInfo): ReturnType<Share> {
-  const { items, groups, queues, has_more: hasMore } = counts;
+function attributedOf({ groups, queues }: ErrorCounts): number {
+  return totalOf(groups) + totalOf(queues);
+}
+
+/** `has_more` is also set when only the list of error types was cut. */
+function isCut(counts: ErrorCounts, depth: number): boolean {
+  return counts.has_more && attributedOf(counts) < depth;
+}
+
+function queueOrigin(info: QueueInfo): Origin {
   return {
-    messages: totalOf(queues?.filter(({ queue }) => queue === name)),
-    isPartial: hasMore || totalOf(items) > totalOf(groups) + totalOf(queues),
+    names: [info.name],
+    hasTtl: hasTtl(info),
+    share: ({ queues }) => totalOf(queues?.filter(({ queue }) => queue === info.name)),
+    // A service before 0.13.0 attributes only the letters of groups.
+    isUnattributed: (counts, depth) =>
+      isCut(counts, depth) || totalOf(counts.items) > attributedOf(counts),
   };
 }
 
-function groupShare(counts: ErrorCounts, source: string, info: GroupInfo): ReturnType<Share> {
-  const streams = info.partitions?.map(({ stream }) => stream) ?? [source];
-  const own = counts.groups?.filter(
-    ({ stream, group }) => group === info.name && streams.includes(stream),
-  );
-  return { messages: totalOf(own), isPartial: counts.has_more };
+function groupOrigin(source: string, info: GroupInfo): Origin {
+  const names = info.partitions?.map(({ stream }) => stream) ?? [source];
+  return {
+    names,
+    hasTtl: false,
+    share: ({ groups }) =>
+      totalOf(groups?.filter(({ stream, group }) => group === info.name && names.includes(stream))),
+    isUnattributed: isCut,
+  };
 }

@@ -11,7 +11,7 @@ import {
 } from './diagnosis.ts';
 import { diagnoseKept, type KeptOwner, keptTotal } from './kept.ts';
 import { diagnoseExcess } from './storage.ts';
-import { plural } from './units.ts';
+import { count, plural } from './units.ts';
 
 /** The dead messages that one source has in one queue. */
 export interface Letters {
@@ -23,7 +23,7 @@ export interface Letters {
 
 /** What was found on a source's dead-letter route. */
 export interface DeadLetterFacts {
-  /** Its letters in the dead-letter queues that nobody consumes. */
+  /** Its letters in the queues on that route, apart from those that workers take or that return as retries. */
   readonly deadLetters: readonly Letters[];
   /** The route leads to a name that the caller may not inspect. */
   readonly isRouteHidden: boolean;
@@ -105,6 +105,11 @@ export function sourceState(facts: SourceFacts): SourceState {
   const { backlog = 0, deadInPlace = 0, kept = 0, deadLettered = 0, isPartial = false } = counts;
   const dead = deadInPlace + kept + deadLettered;
   return { state: stateOf(findings), findings, backlog, dead, kept, deadLettered, isPartial };
+}
+
+/** A lower bound ends with `+`. */
+export function deadCount({ dead, isPartial }: SourceState): string {
+  return `${count(dead)}${isPartial ? '+' : ''}`;
 }
 
 function assess(facts: SourceFacts): Assessment {
@@ -202,8 +207,13 @@ function keptFinding({ source, info, kept }: GroupFacts): Finding {
 }
 
 /** A source whose messages could not be counted is not known to be healthy, nor to be failing. */
-function countFinding({ messages, isPartial }: Omit<Letters, 'queue'>, noun: string): Finding {
-  if (messages === 0) return { tone: 'warn', text: `may have ${noun}s` };
-  const text = `${isPartial ? 'at least ' : ''}${plural(messages, noun)}`;
-  return { tone: 'warn', text, isFailure: true };
+function countFinding(letters: Omit<Letters, 'queue'>, noun: string): Finding {
+  const text = countText(letters, noun);
+  return letters.messages === 0 ? { tone: 'warn', text } : { tone: 'warn', text, isFailure: true };
+}
+
+/** As in "2 dead letters", "at least 2 dead letters" or "may have dead letters". */
+export function countText({ messages, isPartial }: Omit<Letters, 'queue'>, noun: string): string {
+  if (messages === 0) return `may have ${noun}s`;
+  return `${isPartial ? 'at least ' : ''}${plural(messages, noun)}`;
 }

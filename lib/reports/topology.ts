@@ -49,19 +49,38 @@ export async function loadBindings(client: Client, exchange: string): Promise<Bi
 }
 
 /** An exchange can also carry ordinary traffic, under other keys. */
+function mayCarry({ key }: DeadLetterRoute, { routing_key: bound }: Binding): boolean {
+  return !key || key === bound || /^$|[#*]/.test(bound);
+}
+
+/** The queues that the route reaches through these bindings of its exchange. */
 export function queuesOnRoute(route: DeadLetterRoute, bindings: Bindings): string[] {
   const { key } = route;
   if (isDirect(route)) return key ? [key] : [];
   const matching = bindings.filter(
-    ({ destination_type: type, routing_key: bound }) =>
-      type === 'queue' && (!key || key === bound || /^$|[#*]/.test(bound)),
+    (one) => one.destination_type === 'queue' && mayCarry(route, one),
   );
   return [...new Set(matching.map(({ destination }) => destination))];
 }
 
+/** The queues and streams that the route reaches, also through further exchanges. */
+export async function destinationsOf(
+  route: DeadLetterRoute,
+  bindingsOf: (exchange: string) => Promise<Bindings>,
+): Promise<string[]> {
+  if (isDirect(route)) return queuesOnRoute(route, []);
+  const exchanges = new Set([route.exchange]);
+  const names = new Set<string>();
+  for (const exchange of exchanges)
+    for (const binding of await bindingsOf(exchange))
+      if (mayCarry(route, binding))
+        (binding.destination_type === 'exchange' ? exchanges : names).add(binding.destination);
+  return [...names];
+}
+
 /**
- * The queues that receive the dead letters of these queues and groups. A queue that dead-letters in turn is part of
- * a retry loop instead.
+ * The queues that receive the dead letters of these queues and groups. A queue that dead-letters in turn is left out,
+ * since it is a source itself.
  */
 export async function deadLetterQueues(
   client: Client,

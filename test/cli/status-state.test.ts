@@ -7,8 +7,9 @@ import { scopedCli } from '../support/scoped-cli.ts';
 import { asLastRelease, type Relay, watchedCli } from '../support/watched-cli.ts';
 
 async function reject(source: Queue | Group, max: number): Promise<void> {
-  const claim = await source.receive({ max, waitSeconds: 0 });
+  const claim = await source.receive({ max, waitSeconds: 0, member: 'worker' });
   await claim.nack(claim.messages, { terminal: true, reason: 'broken' });
+  await source.leave('worker');
 }
 
 /** Three queues and a group share the dead-letter queue `failed`. Only `spared` has no letter in it. */
@@ -76,12 +77,46 @@ test('MO20: a queue whose letters cannot be told from others is not called healt
   });
 });
 
-test('MO20: letters in a queue with a dead-letter route of its own are no failure', async () => {
+test('MO20: letters count in a queue that has a dead-letter route of its own', async () => {
+  const { client, rows } = setUp();
+  await withSharedLetters(client);
+  await client.queue('last').declare();
+  await client.queue('failed').update({ deadLetterQueue: 'last', messageTtl: '7D' });
+
+  expect(await rows()).toMatchObject({ direct: { failing: true, dead: 1 } });
+
+  await reject(client.queue('failed'), 6);
+  expect(await rows()).toMatchObject({
+    direct: { state: 'waiting', problems: ['may have dead letters in last'] },
+    failed: { failing: true, dead: 6 },
+  });
+});
+
+test('MO20: letters that wait to return through a TTL are retries', async () => {
   const { client, rows } = setUp();
   await withSharedLetters(client);
   await client.queue('failed').update({ deadLetterQueue: 'direct' });
+  expect(await rows()).toMatchObject({ direct: { failing: true, dead: 1 } });
 
-  expect(await rows()).toMatchObject({ direct: { state: 'healthy', dead: 0 } });
+  await client.queue('failed').update({ messageTtl: '1h' });
+  expect(await rows()).toMatchObject({
+    direct: { state: 'healthy', dead: 0 },
+    routed: { failing: true, dead: 2 },
+  });
+
+  await reject(client.queue('failed'), 6);
+  expect(await rows()).toMatchObject({ direct: { backlog: 6 }, failed: { dead: 0 } });
+});
+
+test('MO20: a dead-letter route goes on through further exchanges, also in a circle', async () => {
+  const { client, rows } = setUp();
+  await withSharedLetters(client);
+  await client.exchange('front').declare({ type: 'fanout' });
+  await client.exchange('front').bind({ destination: 'dlx', destinationType: 'exchange' });
+  await client.exchange('dlx').bind({ destination: 'front', destinationType: 'exchange' });
+  await client.queue('routed').update({ deadLetterExchange: 'front' });
+
+  expect(await rows()).toMatchObject({ routed: { failing: true, dead: 2 } });
 });
 
 test('MO20: a count that stopped at its limit is shown as a lower bound', async () => {
@@ -94,6 +129,9 @@ test('MO20: a count that stopped at its limit is shown as a lower bound', async 
     return Response.json(counts, { headers: response.headers });
   };
 
+  // Many error types also set `has_more`, although every letter was attributed.
+  expect((await rows(stopping)).direct).not.toHaveProperty('dead_lower_bound');
+  await client.queue('failed').publish([{ text: 'not read' }]);
   expect((await rows()).direct).not.toHaveProperty('dead_lower_bound');
   expect(await rows(stopping)).toMatchObject({
     direct: { dead: 1, dead_lower_bound: true, problems: ['at least 1 dead letter in failed'] },

@@ -292,7 +292,9 @@ describe.skipIf(isUnavailable(LAST_RELEASE))('beside the last release', () => {
     for (const [step, calls] of now) {
       // A declaration also reads the policies, to check its numbers against their limits.
       const allowed = before.get(step).length + (step.endsWith('declaration') ? 1 : 0);
-      expect.soft(calls.length, `${step}: ${calls}`).toBeLessThanOrEqual(allowed);
+      // Maintenance also deletes the objects of the finished messages, which is free.
+      const billed = calls.filter((call) => call !== 'bucket.deleteMany');
+      expect.soft(billed.length, `${step}: ${calls}`).toBeLessThanOrEqual(allowed);
     }
   });
 });

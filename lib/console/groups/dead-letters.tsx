@@ -2,9 +2,8 @@
 
 import type { VNode } from 'preact';
 import { HIDDEN_NAME } from '../../reports/dead-letter-text.ts';
-import type { Letters } from '../../reports/source-state.ts';
+import { countText, type Letters } from '../../reports/source-state.ts';
 import { deadLetterRouteOf, isDirect } from '../../reports/topology.ts';
-import { plural } from '../../reports/units.ts';
 import { PageLink } from '../shared/access.tsx';
 
 interface Props {
@@ -24,13 +23,11 @@ export function DeadLetters({ kind, settings, counted }: Props): VNode {
   return (
     <>
       {counted.length === 0 && <Route settings={settings} />}
-      {counted.map(({ queue, messages, isPartial }) => (
-        <p key={queue} class="notice warn">
-          The dead-letter queue <PageLink path={['queues', queue, 'messages']} />{' '}
-          {messages === 0
-            ? 'may have dead letters'
-            : `has ${isPartial ? 'at least ' : ''}${plural(messages, 'dead letter')}`}{' '}
-          of this {kind}.
+      {counted.map((letters) => (
+        <p key={letters.queue} class="notice warn">
+          The dead-letter queue <PageLink path={['queues', letters.queue, 'messages']} />{' '}
+          {letters.messages > 0 && 'has '}
+          {countText(letters, 'dead letter')} of this {kind}.
         </p>
       ))}
     </>

@@ -4,6 +4,7 @@ import type { VNode } from 'preact';
 import type { Group, GroupInfo } from '../../client/connect.ts';
 import { isHeld, severity } from '../../reports/diagnosis.ts';
 import { groupRetriesText } from '../../reports/setting-text.ts';
+import { deadCount } from '../../reports/source-state.ts';
 import { count } from '../../reports/units.ts';
 import { Delete } from '../editing/editor.tsx';
 import { CreateGroup, EditGroup, groupOf, type Parent } from '../editing/resources.tsx';
@@ -104,7 +105,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
                 'In flight': count(info.inflight),
                 Retrying: count(info.ready),
                 Blocked: count(info.deferred),
-                Dead: count(info.verdict.dead),
+                Dead: deadCount(info.verdict),
                 Dropped: count(info.dropped),
               }}
             />

@@ -58,7 +58,7 @@ function coverageOf(
   const rest =
     others('suspects') > 0
       ? `${count(others('suspects'))} of the others have unfinished messages`
-      : 'the others had no unfinished messages at the last survey';
+      : 'the others had no unfinished messages at the last survey, but can have dead letters';
   return `${count(checked)} of ${count(checked + others('names'))} checked; ${rest}.`;
 }
 

@@ -5,6 +5,7 @@ import { useRef } from 'preact/hooks';
 import { mqttRoleOf } from '../../reports/diagnosis.ts';
 import { isKeepingQueue, keptTotal, loadKeptOwner } from '../../reports/kept.ts';
 import { effectiveValues, queueRetriesText } from '../../reports/setting-text.ts';
+import { deadCount } from '../../reports/source-state.ts';
 import { bytes, count, duration } from '../../reports/units.ts';
 import { Edit } from '../editing/resources.tsx';
 import { DeadLetters } from '../groups/dead-letters.tsx';
@@ -58,7 +59,7 @@ export function QueueView({
                 Retrying: count(info.retrying),
                 'In flight': count(info.unacknowledged),
                 Members: count(info.members),
-                Dead: count(verdict.dead),
+                Dead: deadCount(verdict),
                 'Dead-lettering': count(info.dead_lettering),
                 Dropped: count(info.dropped),
                 'Oldest unsettled': info.depth === 0 ? '–' : duration(info.oldest_age_ms),
