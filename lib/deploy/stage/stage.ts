@@ -49,7 +49,7 @@ export function tally(findings: readonly Finding[]) {
 }
 
 /** Deploying again is not enough, because CloudFormation compares templates and not resources. */
-export const REPAIR = 'see "Repair a stage" in docs/stage.md';
+export const REPAIR = 'see "Repairing what it finds" in docs/reference/stage-checks.md';
 /** A stage of any release has these, and cannot work without them. */
 export const REQUIRED_FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
 /** A stage of this version has these, unless CDK leaves out `assist`. */
