@@ -130,7 +130,7 @@ test('MO16: a team’s user gets no link that would be refused, and leaves no ad
   await signIn(TEAM);
   const main = page.locator('main');
   const refusedLinks = page.locator('a[href*="policies"], a[href*="hidden"], a[href*="bank"]');
-  await textOf(main).toContain('Nothing is stuck among the names that you may see.');
+  await textOf(main).toMatch(/shop\.jobs\s+dead letters not checked: no permission/);
 
   await page.goto(`${url}/#/queues/shop.jobs`);
   await textOf(main).toMatch(/go to a name that you may not see.*Policy limits/s);
@@ -147,7 +147,11 @@ test('MO16: a team’s user gets no link that would be refused, and leaves no ad
   await act(page, 'Create schedule', { Name: 'daily', Destination: 'shop.jobs', 'Or every': '1h' });
   await textOf(page.getByRole('alert')).toContain('all callers share the names of schedules');
 
-  await page.goto(`${url}/#/queues/shop.jobs?key=acme`);
+  for (const name of ['shop.jobs', 'shop.mail']) await root.queue(name).delete();
+  await page.goto(url);
+  await textOf(main).toContain('Nothing is stuck among the names that you may see.');
+
+  await page.goto(`${url}/#/streams/shop.orders?key=acme`);
   await press(page, 'Sign out');
   await page.getByLabel('User name').fill('ada:lovelace');
   expect(page.url()).toBe(`${url}/`);
