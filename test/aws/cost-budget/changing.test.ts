@@ -39,7 +39,7 @@ test.each([['an offset', at(3)] as const, ['next', 'next'] as const])(
   },
 );
 
-test('a trim that drops nothing costs no write', async () => {
+test('a trim of a stream that has dropped nothing costs no write', async () => {
   const store = await openStream();
 
   expect(await store.costOf(() => store.log.trim(STREAM_ID, at(0)))).toEqual({

@@ -24,10 +24,12 @@ test('a dead-letter queue opens on its dead letters, and Redrive moves them', as
   const { queue } = await breakBilling(varve, 'orders', 50);
   await page.route('**/errors', async (route) => {
     const json = await (await route.fetch()).json();
-    await answer(route, { ...json, has_more: true });
+    const groups = json.groups?.filter(({ group }) => group === 'shipping');
+    await answer(route, { ...json, groups, has_more: true });
   });
   await page.goto(`${url}/#/streams/orders/groups/shipping`);
   await textOf(page.getByRole('main')).toContain('has at least 3 dead letters of this group');
+  await textOf(page.getByRole('main')).toMatch(/Dead\s+3\+/);
   await follow(page, queue);
   await textOf(region(page, 'Next messages')).toContain('customer-0');
 

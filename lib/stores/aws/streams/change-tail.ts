@@ -56,7 +56,7 @@ async function trimStream(
     if (target > next) return { kind: 'beyond', next };
     if (target <= first) {
       // Releases up to 0.12.0 have left the objects of a segment that was not dropped whole.
-      await scheduleRemoval(context, streamId);
+      if (first > 0) await scheduleRemoval(context, streamId);
       return { kind: 'trimmed', first, dropped: 0 };
     }
 
