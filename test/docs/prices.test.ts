@@ -35,7 +35,9 @@ function dollars(text: string): number {
 test('the README repeats the headlines of the manual', () => {
   const readme = readFileSync('README.md', 'utf8');
   const [, price] = /in batches of 100 \| (\S+) \|/.exec(PAGE);
-  const [, volume] = /hour after hour \| \| (\d+) \|/.exec(readFileSync('docs/capacity.md', 'utf8'));
+  const [, volume] = /hour after hour \| \| (\d+) \|/.exec(
+    readFileSync('docs/capacity.md', 'utf8'),
+  );
 
   expect(readme).toContain(`cost [${price}](`);
   expect(readme).toContain(`takes [${volume} MiB a second](`);

@@ -229,9 +229,7 @@ test('FD14 FD16: a second restore stops at the wrong source table, and then lose
   await publish(20);
   await succeed(guide('find'), guide('stop'), POINT_IS_NOW);
   const source = await variable('SOURCE');
-  expect(await succeed(drill), 'a drill on a stopped stage').toContain(
-    'took nothing over',
-  );
+  expect(await succeed(drill), 'a drill on a stopped stage').toContain('took nothing over');
 
   await succeed(`(SOURCE=varve-prod; ${guide('restore')})`);
   await expectRefusal(REPAIR, `served at the restore point, which is ${source}`);

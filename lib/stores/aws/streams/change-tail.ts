@@ -54,11 +54,7 @@ async function trimStream(
     // A purge ends at the offset that it read, so a late copy cannot remove later messages.
     const target = before === 'next' ? next : before;
     if (target > next) return { kind: 'beyond', next };
-    if (target <= first) {
-      // Releases up to 0.12.0 have left the objects of a segment that was not dropped whole.
-      if (first > 0) await scheduleRemoval(context, streamId);
-      return { kind: 'trimmed', first, dropped: 0 };
-    }
+    if (target <= first) return await repeatTrim(context, stream.tail);
 
     const update = await prepareTrim(context, stream, { before: target, respectGroups: false });
     // A queue trims only finished messages, and on no request.
@@ -72,6 +68,12 @@ async function trimStream(
   throw unavailableError(
     `the trim conflicted with other updates ${ATTEMPTS_MAX} times; retry the request`,
   );
+}
+
+/** Drops nothing, but collects again: releases up to 0.12.0 have left the objects of a segment that was not dropped whole. */
+async function repeatTrim(context: AwsContext, { streamId, first }: Tail): Promise<TrimOutcome> {
+  if (first > 0) await scheduleRemoval(context, streamId);
+  return { kind: 'trimmed', first, dropped: 0 };
 }
 
 /** Fails if a group began to retain more since the tail was read (PROTOCOL T8). */
