@@ -115,7 +115,7 @@ async function run({ flags }: Site, words: string) {
 /** The messages that wait, run or are on their way to a keeping queue. */
 async function unfinishedIn({ source }: Consumer): Promise<number> {
   const info = await source.describe();
-  return 'depth' in info
+  return 'dead_lettering' in info
     ? info.depth + info.dead_lettering
     : info.ready + info.inflight + info.deferred;
 }
