@@ -229,6 +229,8 @@ async function followDeaths(cause, route?: Route) {
   const rig = await startOnDisk(24, route);
   await openSource(rig, 'queue');
   const accepted = await fill(rig, QUEUE);
+  // Otherwise a queue whose messages die slowly frees room for their dead letters by itself.
+  const oldest = await rig.ok(`POST ${QUEUE}/receive`, { max: 1, lease: '1h' });
   await DEATHS[cause](rig);
 
   const waiting = /publishes are refused, and [\d,]+ dead letters cannot be stored yet/;
@@ -239,6 +241,8 @@ async function followDeaths(cause, route?: Route) {
   rig.grow(Number(/Free or add about (\d+) MiB/.exec(out)[1]));
 
   await expect.poll(async () => (await rig.ok(`GET ${QUEUE}`)).dead_lettering, PATIENCE).toBe(0);
+  await rig.ok(`POST ${QUEUE}/ack`, { claim: oldest.claim });
+  rig.handled.push(oldest.messages[0].offset);
   await expectRecovery(rig);
   await expectEachOnce(rig, accepted);
 }
