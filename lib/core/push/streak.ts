@@ -48,7 +48,10 @@ export interface FailedCall {
    */
   readonly prolongs: 'fresh' | 'retry' | 'both';
   readonly offset?: number | undefined;
-  /** Set if the waits stay short. Long ones are there to save attempts, which does not apply to this call. */
+  /**
+   * Whether the waits between probes stay short, because the group's backoff is short or the message itself caused a
+   * refusal. Long waits only serve to save attempts.
+   */
   readonly isQuick?: boolean;
 }
 
@@ -116,8 +119,8 @@ export function streakAfterFailure(
 }
 
 /**
- * Starts the time in which new messages go first, if one has ended a long run of errors. `past` is the history of the
- * call's first message.
+ * Starts the time in which new messages go before retries, if the successful call that ended a long run of errors was
+ * for new messages. `past` is the history of the call's first message.
  */
 export function freshFirstAfter({
   past = FRESH,
