@@ -243,6 +243,18 @@ test('a span that has more refs than its scan counted, and than a step may read,
   expect(await unneededChunks(step, [last])).toEqual([]);
 });
 
+test('T11: a span that is read again keeps only the chunks with a retained message', async () => {
+  const { rig, stream } = await open({ inSegment: 16, unpacked: 64 });
+  const context = rig.open();
+  const { tail } = await context.streams.loadById(stream.id);
+  const span = { base: 0, end: stream.next, refs: stream.next, oldestMs: 0, newestMs: 2 ** 47 };
+  const trimmed = { ...tail, first: 20 };
+  const step = { context, tail: trimmed, pass: { spans: [span] }, spanIds: new WeakMap() };
+  const [dropped, retained] = [19, 20].map((at) => parseChunkObjectName(stream.chunks.keyAt(at)));
+
+  expect(await unneededChunks(step, [dropped, retained])).toEqual([dropped]);
+});
+
 test('T5: retention drops more segments than a run can read', async () => {
   const rig = new HistoryRig();
   const stream = await rig.add({ ...OLD, collected: 90_000 }, { max_age: HOUR_MS });
