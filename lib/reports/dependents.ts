@@ -3,7 +3,13 @@ import type { Binding, Client, DelayedSelection, ExchangeInfo } from '../client/
 import type { Fields } from '../core/values/field-table.ts';
 import { loadEach, optional } from './loading.ts';
 import { effectiveValues } from './setting-text.ts';
-import { deadLetterRouteOf, isDirect, LISTED_MAX, queuesOnRoute } from './topology.ts';
+import {
+  deadLetterRouteOf,
+  isDirect,
+  LISTED_MAX,
+  queuesOnRoute,
+  routingTypeOf,
+} from './topology.ts';
 
 /** Each takes one request. */
 const PARENTS_MAX = 100;
@@ -118,8 +124,9 @@ export async function scheduleNames(client: Client, to: Addresses): Promise<Foun
 export async function deadLetterSources(
   client: Client,
   to: Addresses,
-  { bindings }: Routes,
+  { exchanges, bindings }: Routes,
 ): Promise<Found<string>> {
+  const types = new Map(exchanges.items.map((one) => [one.name, routingTypeOf(one)]));
   const inward = Map.groupBy(
     bindings.items.filter((one) => leadsTo(to, one)),
     ({ source }) => source,
@@ -127,7 +134,10 @@ export async function deadLetterSources(
   const sendsThere = (settings: Fields): boolean => {
     const route = deadLetterRouteOf(settings);
     if (route === undefined) return false;
-    const reached = queuesOnRoute(route, inward.get(route.exchange) ?? []);
+    const reached = queuesOnRoute(route, {
+      bindings: inward.get(route.exchange) ?? [],
+      type: types.get(route.exchange),
+    });
     return route.exchange === to.exchange || reached.some((name) => to.destinations.includes(name));
   };
   const isOther = (name: string): boolean => !to.destinations.includes(name);

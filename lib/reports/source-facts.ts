@@ -15,7 +15,7 @@ import {
   destinationsOf,
   diagnoseRoute,
   isDirect,
-  loadBindings,
+  loadRouting,
 } from './topology.ts';
 
 /** Shares one result among the sources that need it. The caller decides how long it stays valid, which is briefly for `counts`. */
@@ -124,7 +124,7 @@ export class FactLoader {
   async destinations(route: DeadLetterRoute | undefined): Promise<Destinations> {
     if (route === undefined) return { names: [], isHidden: false };
     const all = await destinationsOf(route, (exchange) =>
-      this.#memo(`bindings ${exchange}`, () => loadBindings(this.#client, exchange)),
+      this.#memo(`routing ${exchange}`, () => loadRouting(this.#client, exchange)),
     );
     const { may, sight } = await this.#memo('permits', async () =>
       permitsOf((await this.#client.service.whoami()).scopes),

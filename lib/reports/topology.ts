@@ -1,6 +1,7 @@
 /** Recognizes partitions and dead-letter queues, which the API lists as ordinary streams and queues. */
 
-import type { Binding, Client, GroupInfo, QueueInfo } from '../client/connect.ts';
+import type { Binding, Client, ExchangeInfo, GroupInfo, QueueInfo } from '../client/connect.ts';
+import { TopicTrie } from '../core/exchanges/topic-trie.ts';
 import { HIDDEN_NAME } from './dead-letter-text.ts';
 import type { Finding } from './diagnosis.ts';
 import { loadEach, optional } from './loading.ts';
@@ -42,39 +43,76 @@ export function isDirect({ exchange }: { readonly exchange: unknown }): boolean 
   return exchange === '' || exchange === 'amq.default';
 }
 
-export async function loadBindings(client: Client, exchange: string): Promise<Bindings> {
-  if (isDirect({ exchange }) || exchange === HIDDEN_NAME) return [];
+/** How an exchange routes, as far as the caller may see. */
+interface Routing {
+  readonly bindings: Bindings;
+  readonly type?: string | undefined;
+  readonly alternate?: string | undefined;
+}
+
+export function routingTypeOf({ type, delayed_type: delayedType }: ExchangeInfo): string {
+  return delayedType ?? type;
+}
+
+export async function loadRouting(client: Client, exchange: string): Promise<Routing> {
+  if (isDirect({ exchange }) || exchange === HIDDEN_NAME) return { bindings: [] };
   const listing = client.exchange(exchange).bindings({ limit: LISTED_MAX });
-  return (await optional(Array.fromAsync(listing))) ?? [];
+  const bindings = (await optional(Array.fromAsync(listing))) ?? [];
+  const info = await optional(client.exchange(exchange).describe());
+  const alternate = info?.effective_settings['alternate_exchange']?.value;
+  return {
+    bindings,
+    type: info && routingTypeOf(info),
+    alternate: typeof alternate === 'string' ? alternate : undefined,
+  };
 }
 
 /** An exchange can also carry ordinary traffic, under other keys. */
-function mayCarry({ key }: DeadLetterRoute, { routing_key: bound }: Binding): boolean {
-  return !key || key === bound || /^$|[#*]/.test(bound);
+function mayCarry(
+  { key }: DeadLetterRoute,
+  { routing_key: bound }: Binding,
+  type: string | undefined,
+): boolean {
+  if (!key || key === bound) return true;
+  if (type === undefined) return /^$|[#*]/.test(bound);
+  return type === 'topic' ? matchesTopic(bound, key) : type !== 'direct';
+}
+
+function matchesTopic(pattern: string, key: string): boolean {
+  const trie = new TopicTrie<string>();
+  const matches: string[] = [];
+  trie.add(pattern, pattern);
+  trie.match(key, (match) => matches.push(match));
+  return matches.length > 0;
 }
 
 /** The queues that the route reaches through these bindings of its exchange. */
-export function queuesOnRoute(route: DeadLetterRoute, bindings: Bindings): string[] {
+export function queuesOnRoute(route: DeadLetterRoute, { bindings, type }: Routing): string[] {
   const { key } = route;
   if (isDirect(route)) return key ? [key] : [];
   const matching = bindings.filter(
-    (one) => one.destination_type === 'queue' && mayCarry(route, one),
+    (one) => one.destination_type === 'queue' && mayCarry(route, one, type),
   );
   return [...new Set(matching.map(({ destination }) => destination))];
 }
 
-/** The queues and streams that the route reaches, also through further exchanges. */
+/** The queues and streams that the route reaches, also through further and alternate exchanges. */
 export async function destinationsOf(
   route: DeadLetterRoute,
-  bindingsOf: (exchange: string) => Promise<Bindings>,
+  routingOf: (exchange: string) => Promise<Routing>,
 ): Promise<string[]> {
-  if (isDirect(route)) return queuesOnRoute(route, []);
+  if (isDirect(route)) return queuesOnRoute(route, { bindings: [] });
   const exchanges = new Set([route.exchange]);
   const names = new Set<string>();
-  for (const exchange of exchanges)
-    for (const binding of await bindingsOf(exchange))
-      if (mayCarry(route, binding))
-        (binding.destination_type === 'exchange' ? exchanges : names).add(binding.destination);
+  for (const exchange of exchanges) {
+    const { bindings, type, alternate } = await routingOf(exchange);
+    const carrying = bindings.filter((binding) => mayCarry(route, binding, type));
+    for (const { destination, destination_type: kind } of carrying)
+      (kind === 'exchange' ? exchanges : names).add(destination);
+    // A letter that keeps its own key may match none of the bindings.
+    const mayMiss = carrying.length === 0 || !route.key;
+    if (mayMiss && alternate !== undefined) exchanges.add(alternate);
+  }
   return [...names];
 }
 
@@ -91,11 +129,13 @@ export async function deadLetterQueues(
   const routes = [...ofQueues, ...groups.map(({ settings }) => deadLetterRouteOf(settings))].filter(
     (route) => route !== undefined,
   );
-  const exchanges = [...Map.groupBy(routes, ({ exchange }) => exchange)];
-  const reached = await loadEach(exchanges, undefined, async ([exchange, alike]) => {
-    const bindings = await loadBindings(client, exchange);
-    return alike.flatMap((route) => queuesOnRoute(route, bindings));
-  });
+  const loaded = new Map<string, Promise<Routing>>();
+  const routingOf = (exchange: string): Promise<Routing> => {
+    const routing = loaded.get(exchange) ?? loadRouting(client, exchange);
+    loaded.set(exchange, routing);
+    return routing;
+  };
+  const reached = await loadEach(routes, undefined, (route) => destinationsOf(route, routingOf));
   const names = new Set(reached.flat());
   for (const [at, { name }] of queues.entries()) if (ofQueues[at]) names.delete(name);
   return names;

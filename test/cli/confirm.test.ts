@@ -205,3 +205,16 @@ test('CF4: the question before a deletion names letters, bindings and schedules'
     'It has 2 messages. It holds 2 dead letters, of q. It loses 1 binding, from events. It receives the dead letters of q. 1 schedule will have no destination: daily.',
   );
 });
+
+test('CF4: a queue receives dead letters from a fanout exchange under any key', async () => {
+  const { varve, confirm } = await setUp();
+  await varve.queue('failed').declare();
+  const exchange = varve.exchange('dead');
+  await exchange.declare({ type: 'fanout' });
+  await exchange.bind({ destination: 'failed', destinationType: 'queue', routingKey: 'other' });
+  await varve.queue('jobs').declare({ deadLetterExchange: 'dead', deadLetterRoutingKey: 'jobs' });
+
+  const { err } = await confirm('queues delete failed', async () => {});
+
+  expect(err).toContain('It receives the dead letters of jobs.');
+});

@@ -119,6 +119,61 @@ test('MO20: a dead-letter route goes on through further exchanges, also in a cir
   expect(await rows()).toMatchObject({ routed: { failing: true, dead: 2 } });
 });
 
+test.for([
+  { through: 'a fanout exchange under another key', type: 'fanout', destination: 'failed' },
+  { through: 'a further exchange', type: 'fanout', destination: 'dlx' },
+  { through: 'an alternate exchange', type: 'direct', destination: undefined },
+] as const)('MO20: a dead-letter route is followed through $through', async (shape) => {
+  const { type, destination } = shape;
+  const { client, rows } = setUp();
+  await client.queue('failed').declare();
+  await client.exchange('dlx').declare({ type: 'fanout' });
+  await client.exchange('dlx').bind({ destination: 'failed', destinationType: 'queue' });
+  const front = client.exchange('front');
+  await front.declare({ type, ...(!destination && { alternateExchange: 'dlx' }) });
+  const destinationType = destination === 'dlx' ? 'exchange' : 'queue';
+  if (destination) await front.bind({ destination, destinationType, routingKey: 'other' });
+  const jobs = client.queue('jobs');
+  await jobs.declare({ deadLetterExchange: 'front', deadLetterRoutingKey: 'jobs' });
+  await jobs.publish({ text: 'a' });
+  await reject(jobs, 1);
+
+  expect(await rows()).toMatchObject({
+    jobs: { failing: true, dead: 1 },
+    failed: { kind: 'dead-letter queue' },
+  });
+});
+
+test('MO20: a letter that keeps its own key is found behind the alternate of an exchange with bindings', async () => {
+  const { client, rows } = setUp();
+  for (const name of ['failed', 'other']) await client.queue(name).declare();
+  await client.exchange('rest').declare({ type: 'fanout' });
+  await client.exchange('rest').bind({ destination: 'failed', destinationType: 'queue' });
+  const front = client.exchange('front');
+  await front.declare({ type: 'direct', alternateExchange: 'rest' });
+  await front.bind({ destination: 'other', destinationType: 'queue', routingKey: 'other' });
+  await client.queue('jobs').declare({ deadLetterExchange: 'front' });
+  await client.queue('jobs').publish({ text: 'a' });
+  await reject(client.queue('jobs'), 1);
+
+  expect(await rows()).toMatchObject({ jobs: { failing: true, dead: 1 } });
+});
+
+test('MO20: a topic pattern that the key of the letters does not match makes them no retries', async () => {
+  const { client, rows } = setUp();
+  const events = client.exchange('events');
+  await events.declare({ type: 'topic' });
+  const to = (key: string) => ({ deadLetterExchange: 'events', deadLetterRoutingKey: key });
+  await client.queue('jobs').declare(to('failed.jobs'));
+  await client.queue('failed').declare({ ...to('last.jobs'), messageTtl: '7D' });
+  for (const destination of ['jobs', 'failed'])
+    await events.bind({ destination, destinationType: 'queue', routingKey: `${destination}.*` });
+  await client.queue('jobs').publish({ text: 'a' });
+  await reject(client.queue('jobs'), 1);
+
+  expect(await rows()).toMatchObject({ jobs: { failing: true, dead: 1 } });
+});
+
 test('MO20: a count that stopped at its limit is shown as a lower bound', async () => {
   const { client, rows, varve } = setUp();
   await withSharedLetters(client);

@@ -135,7 +135,9 @@ export async function mentionDeadLetters(
   const source = await describe().catch(() => undefined);
   const route = source && deadLetterRouteOf(source.settings);
   if (source === undefined || route === undefined) return;
-  const [queue = 'QUEUE'] = queuesOnRoute(route, []).filter((name) => name !== HIDDEN_NAME);
+  const [queue = 'QUEUE'] = queuesOnRoute(route, { bindings: [] }).filter(
+    (name) => name !== HIDDEN_NAME,
+  );
   const suggest = (action: string, flags: readonly string[] = []) =>
     commandLine({ action, names: [queue], flags }, serviceFlags(context));
   const redrive = suggest('queues redrive', kind === 'group' ? ['--groups'] : []);
