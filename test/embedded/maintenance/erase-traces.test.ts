@@ -1,6 +1,6 @@
 /** What a deletion or a purge leaves in a running folder, and in its backups. */
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, onTestFinished, test } from 'vitest';
@@ -275,6 +275,23 @@ test('FD51: a repair rewrites a folder only while no server uses it', async () =
   expect(await repair()).toEqual([expect.stringMatching(/^did not rewrite/), 1]);
   await api.close();
   expect(await repair()).toEqual([expect.stringMatching(/^rewrote/), 0]);
+});
+
+test('FD51: a repair rewrites a copy of a folder that was never served, and then audits it', async () => {
+  const original = await largeStoppedFolder();
+  leaveTraces(original);
+  using copy = temporaryFolder();
+  cpSync(original, copy.path, { recursive: true });
+  const { audit, close } = openFolderAudit(copy.path, createManualClock(0));
+  const findings = [];
+
+  const lines = await Array.fromAsync(audit.repair());
+  const watcher = { found: (finding) => findings.push(finding), progress() {} };
+  await audit.run(watcher, new AbortController().signal);
+  close();
+
+  expect(lines.at(-1)).toMatch(/^rewrote/);
+  expect([tracesIn(copy.path, 'fragment'), findings]).toEqual([0, []]);
 });
 
 test('FD51: a folder of format 18 loses its free pages, and finishes its erasures', async () => {

@@ -33,14 +33,20 @@ export interface FolderAudit {
 /** Throws `FolderError` when there is no store to audit. */
 export function openFolderAudit(folder: string, clock: Pick<Clock, 'nowMs'>): FolderAudit {
   const location = join(folder, 'varve.db');
-  const database = openForAudit(location);
+  let database = openForAudit(location);
   const files = new SegmentFiles(folder);
   return {
     audit: {
       async *repair() {
         write(location, markRestored);
         yield 'marked the folder as restored; from the next start, new messages and claims get new ids';
-        yield rewrite(folder);
+        // To the lock of a copied folder, any open connection looks like a server.
+        database.close();
+        try {
+          yield rewrite(folder);
+        } finally {
+          database = openForAudit(location);
+        }
       },
       async run(watcher, signal, only) {
         const { found, skipped, progress } = watcher;
