@@ -1,4 +1,4 @@
-/** A read model in SQLite. Each row has a state, and the offset and source of the last event in it. */
+/** A read model in SQLite. Each row has a state, and the offset, time and source of the last event in it. */
 import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { Nack, type StreamInfo, type SuperStreamInfo } from 'varve/client';
@@ -16,10 +16,10 @@ interface Projection<State> extends Disposable {
   checkSource(origin: Origin): Promise<void>;
   /** The same for every stream or partition in the model, without an event. */
   checkAllSources(): Promise<void>;
-  /** Ignores an event that the row has already. */
+  /** Ignores an event that the row has already, and rejects one whose offset an earlier event had. */
   apply(
     key: string,
-    event: Origin & { readonly offset: number },
+    event: Origin & { readonly offset: number; readonly timestamp: number },
     fold: (state?: State) => State,
   ): void;
   /** Where a rebuild continues. */
@@ -78,16 +78,21 @@ export async function openProjection<State>(name: string): Promise<Projection<St
   const file = fileOf(name, streamId);
   const database = new DatabaseSync(file, { timeout: 5_000 });
   database.exec(`PRAGMA journal_mode = WAL;
-    CREATE TABLE IF NOT EXISTS model (key TEXT PRIMARY KEY, state TEXT, applied INTEGER, source TEXT);
+    CREATE TABLE IF NOT EXISTS model (key TEXT PRIMARY KEY, state TEXT, applied INTEGER, source TEXT, time INTEGER);
+    CREATE INDEX IF NOT EXISTS by_offset ON model (source, applied);
     CREATE TABLE IF NOT EXISTS sources (stream TEXT PRIMARY KEY, source TEXT);
     CREATE TABLE IF NOT EXISTS progress (id INTEGER PRIMARY KEY, next INTEGER);
     INSERT OR IGNORE INTO progress VALUES (1, 0)`);
 
   const loadSource = database.prepare('SELECT source FROM sources WHERE stream = ?');
   const load = database.prepare('SELECT state, source FROM model WHERE key = ?');
+  // Timestamps never decrease, so such a row is from events that the stream has lost.
+  const findLost = database.prepare(
+    'SELECT 1 FROM model WHERE source = :source AND applied >= :offset AND time < :time',
+  );
   // One write stores the state with its offset, and ignores an event that is delivered again.
-  const save = database.prepare(`INSERT INTO model VALUES (:key, :state, :offset, :source)
-    ON CONFLICT DO UPDATE SET state = :state, applied = :offset, source = coalesce(:source, source)
+  const save = database.prepare(`INSERT INTO model VALUES (:key, :state, :offset, :source, :time)
+    ON CONFLICT DO UPDATE SET state = :state, applied = :offset, time = :time, source = coalesce(:source, source)
     WHERE applied < :offset`);
   const stateOf = (row: Record<string, unknown>): State => JSON.parse(String(row['state']));
 
@@ -119,8 +124,11 @@ export async function openProjection<State>(name: string): Promise<Projection<St
     apply(key, event, fold) {
       const row = load.get(key);
       requireSame(row?.['source'], event);
+      const place = { source: event.sourceId ?? null, offset: event.offset, time: event.timestamp };
+      if (findLost.get(place))
+        throw needsRebuild(name, 'the server was started on an earlier copy of its folder');
       const state = JSON.stringify(fold(row && stateOf(row)));
-      save.run({ key, state, offset: event.offset, source: event.sourceId ?? null });
+      save.run({ key, state, ...place });
     },
     next: () => Number(database.prepare('SELECT next FROM progress').get()?.['next']),
     commit(next, applyPage) {

@@ -112,6 +112,15 @@ const CHANGES = {
     await soon(balances).toContain('"ada":4');
     await serve('backup');
   },
+  async 'a plain copy'({ serve, stop, develop, deposit, run, balances }) {
+    await stop();
+    await run('cp -r data copy');
+    await serve('data');
+    await develop();
+    await deposit('ada', 'lost');
+    await soon(balances).toContain('"ada":4');
+    await serve('copy');
+  },
   async 'a recreated stream'({ run, url }) {
     await connect({ url }).stream('accounts').delete();
     await run('npx varve apply -f varve.yaml');
@@ -156,6 +165,10 @@ export async function changeLedgerSource(project, { change, key }) {
     await running.dev?.end('SIGINT');
     await start('server', `npx varve serve --data ${data} --port ${new URL(url).port}`, url);
   }
+  async function stop() {
+    await running.dev?.end('SIGINT');
+    await running.server.end('SIGINT');
+  }
   function develop() {
     const flags = isPartitioned() ? '--super-stream' : '';
     return start('dev', `npx varve dev balances.ts=accounts/balances ${flags}`, 'Ctrl-C');
@@ -169,7 +182,7 @@ export async function changeLedgerSource(project, { change, key }) {
   await develop();
   for (const id of ['a', 'b', 'c']) await deposit('ada', id);
   await soon(balances).toContain('{"ada":3}');
-  await CHANGES[change]({ url, run, serve, develop, deposit, balances });
+  await CHANGES[change]({ url, run, serve, stop, develop, deposit, balances });
   await develop();
   await deposit(key, 'next');
 
