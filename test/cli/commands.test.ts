@@ -187,10 +187,25 @@ test('read and tail select messages and escape control characters', async () => 
 
   await ok('streams trim log --before 4');
   expect(await varve('read log --from 0 --raw')).toEqual({
-    code: 0,
+    code: 1,
     out: 'yes',
-    err: 'varve: offsets 0 to 3 are no longer retained\n',
+    err: expect.stringContaining('varve: offsets 0 to 3 are no longer retained\n'),
   });
+  expect(await ok('read log --from first --raw')).toBe('yes');
+});
+
+test('O5: the run of a consumer that has missed messages prints the rest, and fails', async () => {
+  await ok('publish nightly --create a');
+  await ok('read nightly --consumer export');
+  await ok('publish nightly b c d');
+  await ok('streams trim nightly --before 3');
+
+  expect(await varve('read nightly --consumer export --raw')).toEqual({
+    code: 1,
+    out: 'd',
+    err: expect.stringContaining('incomplete, because the stream had already dropped 2 messages'),
+  });
+  expect(await ok('read nightly --consumer export --raw')).toBe('');
 });
 
 test('streams and consumers', async () => {

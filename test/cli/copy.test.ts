@@ -292,14 +292,17 @@ test('CP3: a copy that stops at a loop has stored the messages before it', async
   expect(await texts('east')).toBe('abcd');
 });
 
-test('CP3: a following copy stops at a loop, and a copy back loses nothing', async () => {
+test('CP3: a copy stops at a loop, and a copy back loses nothing', async () => {
   await fill('ring', 'ab');
   await varve('copy ring ring2 --create');
   await varve('copy ring2 ring3 --create');
   for (const source of ['ring2', 'ring3'])
     expect(await varve(`copy ${source} ring --follow --limit 2`)).toMatchObject(stops('loop'));
+  expect(await varve('copy ring3 ring')).toMatchObject(stops('--copy-back'));
+  expect(await varve('copy ring3 ring --copy-back --follow')).toMatchObject(stops('either', 2));
+  expect(await texts('ring')).toBe('ab');
   await client.stream('ring').purge();
-  await varve('copy ring3 ring');
+  await varve('copy ring3 ring --copy-back');
   expect(await texts('ring')).toBe('ab');
   await client.stream('ring').delete();
   await varve('copy ring3 ring --create --follow --limit 2');

@@ -135,10 +135,21 @@ test('L27 M16: a file with new times and old keys is refused, or with --keep-fir
   expect(err.match(/nothing new was scheduled/g)).toHaveLength(1);
 });
 
-test('L30: past times are delivered at once, with one warning', async () => {
+test('L29: a row that was due over an hour ago stops the command, and is not stored', async () => {
+  const { publish } = start();
+  const row = (id, agoMs) => `${JSON.stringify({ id, at: START_MS - agoMs })}\n`;
+
+  const { code, err } = await publish('--create', [row(1, 3_600_000), row(2, 3_600_001)]);
+
+  expect(code).toBe(1);
+  expect(err).toMatch(/line 2: .* is over an hour ago; correct the date, or add --allow-past/);
+  expect(err).toContain('in the past in 1 line, first in line 1');
+});
+
+test('L30: with --allow-past, past times are delivered at once, with one warning', async () => {
   const { publish } = start();
   const file = 'id,at\n1,2027-03-04 09:00\n2,2026-03-04 09:00\n3,1985-03-04 09:00';
-  const { code, out, err } = await publish(KEYED_CSV, [file]);
+  const { code, out, err } = await publish(`${KEYED_CSV} --allow-past`, [file]);
 
   expect({ code, out }).toEqual({ code: 0, out: '2 stored, 1 delayed' });
   expect(err.match(/in the past[^;]*/g)).toEqual(['in the past in 2 rows, first in row 3']);

@@ -33,6 +33,7 @@ interface Options extends Selection, ServiceFlags, DestinationOptions {
   readonly follow?: boolean;
   readonly name?: string;
   readonly deduplicate?: boolean;
+  readonly copyBack?: boolean;
 }
 
 export function addCopy(program: Command, context: Context): void {
@@ -52,6 +53,7 @@ export function addCopy(program: Command, context: Context): void {
     .option('--to-profile <name>', 'the AWS profile that signs for the destination')
     .option('--name <name>', 'makes this a separate copy, although the selection is the same')
     .option('--deduplicate', 'let the destination skip duplicates, even if the source deduplicates')
+    .option('--copy-back', 'also store the messages that were copied from the destination')
     .option('--assume-new', 'start although the destination cannot show that this copy is new')
     .addHelpText(
       'after',
@@ -69,6 +71,7 @@ function selectionOf(options: Options): Selection {
   if (newest !== undefined && from !== undefined)
     throw new UsageError('use either --newest or --from');
   if (follow && until !== undefined) throw new UsageError('use either --follow or --until');
+  if (follow && options.copyBack) throw new UsageError('use either --follow or --copy-back');
   return Object.fromEntries(
     Object.entries(options).filter(([name]) => SELECTION_FLAGS.includes(name)),
   );

@@ -41,6 +41,8 @@ interface CopyRequest extends DestinationOptions {
   readonly name?: string;
   readonly follow?: boolean;
   readonly deduplicate?: boolean;
+  /** Whether messages that came from the destination are stored there again. */
+  readonly copyBack?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -144,7 +146,7 @@ async function* copyPages(
     signal,
   })) {
     const publisher = publisherOf(copyId, origin);
-    const copyable = follow ? untilLoop(page, destination) : page;
+    const copyable = request.copyBack ? page : untilLoop(page, destination);
     for (const batch of batchesOf(copyable.messages, { copyId, sourceId: origin.streamId }))
       await writer.write(batch, publisher).catch(explain);
     requireNoLoop(copyable);
@@ -187,7 +189,7 @@ function untilLoop(page: Copyable, { partitions }: Destination): Copyable {
 function requireNoLoop({ loopOffset }: Copyable): void {
   if (loopOffset === undefined) return;
   throw new Error(
-    `the message at offset ${loopOffset} was copied from the destination, so following could loop forever; start after such messages with --from, or omit --follow to store them there again`,
+    `the message at offset ${loopOffset} was copied from the destination, so two copies could loop forever; start after such messages with --from, or store them there again with --copy-back and without --follow`,
   );
 }
 

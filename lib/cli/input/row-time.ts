@@ -7,6 +7,8 @@ import { type DateColumn, REFORMAT, TimeError } from './date-column.ts';
 
 /** September 2001. A smaller number is in seconds, or is a spreadsheet's count of days. */
 const NUMBER_MIN = 1e12;
+/** A row may become due while its file is being prepared or sent. An earlier time is more likely a mistake. */
+const PAST_MS_MAX = 3_600_000;
 const NUMBER = /^(?:ts:)?([-+]?\d+(?:[.,]\d+)?(?:e[-+]?\d+)?)$/i;
 const TIME_OF_DAY = /[T ](\d\d?)(:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: ?([AP])\.?M\.?)?(.*)$/i;
 
@@ -14,6 +16,7 @@ export interface TimeField {
   readonly path: string;
   readonly timezone: string | undefined;
   readonly dates: DateColumn;
+  readonly allowPast?: boolean | undefined;
 }
 
 /** Returns RFC 3339, which the service accepts for any year. */
@@ -22,6 +25,10 @@ export function rowTime(cell: string, field: TimeField, nowMs: number): string {
     const ms = parseCell(cell.trim().replace(/\s+/g, ' '), field);
     if (planDue({ kind: 'at', ms }, nowMs).kind === 'reject')
       throw new TimeError('is over 10 years ahead; correct the year, or the unit to milliseconds');
+    if (ms < nowMs - PAST_MS_MAX && !field.allowPast)
+      throw new TimeError(
+        'is over an hour ago; correct the date, or add --allow-past to deliver such rows at once',
+      );
     return new Date(ms).toISOString();
   } catch (cause) {
     if (!(cause instanceof TimeError)) throw cause;
