@@ -109,8 +109,9 @@ export async function destinationsOf(
     const carrying = bindings.filter((binding) => mayCarry(route, binding, type));
     for (const { destination, destination_type: kind } of carrying)
       (kind === 'exchange' ? exchanges : names).add(destination);
-    // A letter that keeps its own key may match none of the bindings.
-    const mayMiss = carrying.length === 0 || !route.key;
+    // Whether a binding matches can depend on the letter's headers, or on its own key.
+    const isKnown = type === 'fanout' || (type !== 'headers' && Boolean(route.key));
+    const mayMiss = carrying.length === 0 || !isKnown;
     if (mayMiss && alternate !== undefined) exchanges.add(alternate);
   }
   return [...names];

@@ -144,20 +144,30 @@ test.for([
   });
 });
 
-test('MO20: a letter that keeps its own key is found behind the alternate of an exchange with bindings', async () => {
-  const { client, rows } = setUp();
-  for (const name of ['failed', 'other']) await client.queue(name).declare();
-  await client.exchange('rest').declare({ type: 'fanout' });
-  await client.exchange('rest').bind({ destination: 'failed', destinationType: 'queue' });
-  const front = client.exchange('front');
-  await front.declare({ type: 'direct', alternateExchange: 'rest' });
-  await front.bind({ destination: 'other', destinationType: 'queue', routingKey: 'other' });
-  await client.queue('jobs').declare({ deadLetterExchange: 'front' });
-  await client.queue('jobs').publish({ text: 'a' });
-  await reject(client.queue('jobs'), 1);
+test.for([
+  { type: 'direct', binding: { routingKey: 'other' }, route: {} },
+  {
+    type: 'headers',
+    binding: { arguments: { kind: 'other' } },
+    route: { deadLetterRoutingKey: 'jobs' },
+  },
+])(
+  'MO20: a letter that misses the bindings of a $type exchange is found behind its alternate',
+  async ({ type, binding, route }) => {
+    const { client, rows } = setUp();
+    for (const name of ['failed', 'other']) await client.queue(name).declare();
+    await client.exchange('rest').declare({ type: 'fanout' });
+    await client.exchange('rest').bind({ destination: 'failed', destinationType: 'queue' });
+    const front = client.exchange('front');
+    await front.declare({ type, alternateExchange: 'rest' });
+    await front.bind({ destination: 'other', destinationType: 'queue', ...binding });
+    await client.queue('jobs').declare({ deadLetterExchange: 'front', ...route });
+    await client.queue('jobs').publish({ text: 'a' });
+    await reject(client.queue('jobs'), 1);
 
-  expect(await rows()).toMatchObject({ jobs: { failing: true, dead: 1 } });
-});
+    expect(await rows()).toMatchObject({ jobs: { failing: true, dead: 1 } });
+  },
+);
 
 test('MO20: a topic pattern that the key of the letters does not match makes them no retries', async () => {
   const { client, rows } = setUp();
