@@ -1,4 +1,4 @@
-/** A read model in SQLite. Each row has a state, and the offset, time and source of the last event in it. */
+/** A read model in SQLite. Each row has a state, and the offset and source of the last event in it. */
 import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { Nack, type StreamInfo, type SuperStreamInfo } from 'varve/client';
@@ -78,21 +78,22 @@ export async function openProjection<State>(name: string): Promise<Projection<St
   const file = fileOf(name, streamId);
   const database = new DatabaseSync(file, { timeout: 5_000 });
   database.exec(`PRAGMA journal_mode = WAL;
-    CREATE TABLE IF NOT EXISTS model (key TEXT PRIMARY KEY, state TEXT, applied INTEGER, source TEXT, time INTEGER);
-    CREATE INDEX IF NOT EXISTS by_offset ON model (source, applied);
+    CREATE TABLE IF NOT EXISTS model (key TEXT PRIMARY KEY, state TEXT, applied INTEGER, source TEXT);
+    CREATE TABLE IF NOT EXISTS seen (source TEXT, applied INTEGER, time INTEGER, PRIMARY KEY (source, applied));
     CREATE TABLE IF NOT EXISTS sources (stream TEXT PRIMARY KEY, source TEXT);
     CREATE TABLE IF NOT EXISTS progress (id INTEGER PRIMARY KEY, next INTEGER);
     INSERT OR IGNORE INTO progress VALUES (1, 0)`);
 
   const loadSource = database.prepare('SELECT source FROM sources WHERE stream = ?');
   const load = database.prepare('SELECT state, source FROM model WHERE key = ?');
-  // Timestamps never decrease, so such a row is from events that the stream has lost.
+  // An offset that comes again with another timestamp belonged to an event that the stream has lost.
+  const markSeen = database.prepare('INSERT OR IGNORE INTO seen VALUES (:source, :offset, :time)');
   const findLost = database.prepare(
-    'SELECT 1 FROM model WHERE source = :source AND applied >= :offset AND time < :time',
+    'SELECT 1 FROM seen WHERE source = :source AND applied = :offset AND time <> :time',
   );
   // One write stores the state with its offset, and ignores an event that is delivered again.
-  const save = database.prepare(`INSERT INTO model VALUES (:key, :state, :offset, :source, :time)
-    ON CONFLICT DO UPDATE SET state = :state, applied = :offset, time = :time, source = coalesce(:source, source)
+  const save = database.prepare(`INSERT INTO model VALUES (:key, :state, :offset, :source)
+    ON CONFLICT DO UPDATE SET state = :state, applied = :offset, source = coalesce(:source, source)
     WHERE applied < :offset`);
   const stateOf = (row: Record<string, unknown>): State => JSON.parse(String(row['state']));
 
@@ -128,7 +129,8 @@ export async function openProjection<State>(name: string): Promise<Projection<St
       if (findLost.get(place))
         throw needsRebuild(name, 'the server was started on an earlier copy of its folder');
       const state = JSON.stringify(fold(row && stateOf(row)));
-      save.run({ key, state, ...place });
+      markSeen.run(place);
+      save.run({ key, state, offset: place.offset, source: place.source });
     },
     next: () => Number(database.prepare('SELECT next FROM progress').get()?.['next']),
     commit(next, applyPage) {

@@ -8,9 +8,12 @@ if (name === undefined) throw new Error('name the new model, as in: node rebuild
 const model = await openProjection<number>(name);
 await model.checkAllSources();
 
-const pages = accounts.pages({ from: model.next(), ifStreamId: model.streamId, onFuture: 'error' });
+// Reading the model's last event again shows whether the stream still has it.
+const from = Math.max(model.next() - 1, 0);
+const pages = accounts.pages({ from, ifStreamId: model.streamId, onFuture: 'error' });
 for await (const page of pages) {
   await model.checkSource(page);
+  if (page.next < model.next()) throw new Error('the stream has lost events; use a new name');
   model.commit(page.next, () => {
     for (const event of page.messages)
       model.apply(event.key ?? '', event, (sum = 0) => balanceAfter(sum, event.json()));

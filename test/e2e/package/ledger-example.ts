@@ -143,10 +143,10 @@ function moveToPartitions(run, start) {
     sed -i.bak 's/varve.stream(/varve.superStream(/' ledger.ts`);
 }
 
-/** The projection property has every change on both stores, so CI takes two. */
+/** The projection property has every change but a plain copy on both stores, so CI takes three. */
 export const LEDGER_CHANGES = IS_FULL
   ? Object.keys(CHANGES).flatMap((change) => ['ada', 'new'].map((key) => ({ change, key })))
-  : ['a restore', 'a move to partitions'].map((change) => ({ change, key: 'new' }));
+  : ['a restore', 'a plain copy', 'a move to partitions'].map((change) => ({ change, key: 'new' }));
 
 /** After the change and one more event, the model equals a plain read, or the group is held and says to rebuild. */
 export async function changeLedgerSource(project, { change, key }) {
