@@ -91,6 +91,7 @@ test.for([
 test.for([
   ['--date-order dmy', '--date-order needs --deliver-at-field'],
   ['--deliver-at-field at --date-order us', 'dmy, mdy, ymd'],
+  ['--allow-past', '--allow-past needs --deliver-at-field'],
   ['--timezone UTC', '--timezone needs --deliver-at-field'],
   ['--deliver-at-field at --timezone BST', 'IANA name'],
   ['--deliver-at-field at --delay 1h', 'cannot be used with'],
