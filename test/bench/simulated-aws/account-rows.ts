@@ -1,4 +1,4 @@
-/** Rows for push under an account's quota, outages and prices. Each figure is the higher of two seeds. */
+/** Rows for push under an account's quota, outages and prices. Each figure is the highest of the row's seeds. */
 
 import { AWS_PRICES as PRICES } from '../../../lib/cli/cost/prices.ts';
 import { SECONDS_PER_MONTH } from '../../../lib/cli/cost/volume.ts';
@@ -11,8 +11,10 @@ import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { batchOf } from '../../support/batches.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { declare, handleWith, percentiles, setFunction } from './push-rows.ts';
+import { worstOfSeeds } from './seeds.ts';
 import { createStage, type Stage } from './stage.ts';
 
+const SEEDS = 2;
 const TENTH = { measure: measureStreams, pushInvocations: 10, seconds: 20 };
 
 const LOW_QUOTA = { quota: 10, pushInvocations: 2 };
@@ -40,6 +42,8 @@ const ROWS = {
     streams: 3_000,
     perSecond: 1_500,
     seconds: 60,
+    // Each of its 90,000 publishes takes several times the CPU time of one to a busy stream.
+    seeds: 1,
   },
   'a tenth of a stage, quiet streams': { ...TENTH, streams: 300, perSecond: 50 },
   'a tenth of a stage, too many wake-ups': { ...TENTH, streams: 300, perSecond: 150 },
@@ -53,20 +57,15 @@ const ROWS = {
 };
 
 export const ACCOUNT_ROWS = Object.fromEntries(
-  Object.entries(ROWS).map(([row, { measure, ...shape }]) => [
+  Object.entries(ROWS).map(([row, { measure, seeds: count = SEEDS, ...shape }]) => [
     `account: ${row}`,
-    async ({ seed, overrides }) => {
-      const worst = {};
-      for (const one of [seed, seed + 1]) {
-        const options = { ...shape, ...overrides, chance: seededRandom(one + 99) };
-        const stage = createStage(one, options);
+    ({ seed: first, overrides }) =>
+      worstOfSeeds({ first, count, isHigherBetter: () => false }, async (seed) => {
+        const options = { ...shape, ...overrides, chance: seededRandom(seed + 99) };
+        const stage = createStage(seed, options);
         const figures = await stage.run(measure(stage, options));
-        figures['logged errors'] = stage.figures()['logged errors'];
-        for (const [name, value] of Object.entries(figures))
-          worst[name] = Math.max(worst[name] ?? value, value);
-      }
-      return worst;
-    },
+        return { ...figures, 'logged errors': stage.figures()['logged errors'] };
+      }),
   ]),
 );
 

@@ -2,16 +2,16 @@
 import { CEILINGS } from '../../../lib/cli/cost/ceilings.ts';
 import { BENCH_SIZE } from './bench-size.ts';
 import { type LiveLoad, measureLive } from './live-load.ts';
+import { shortenToBound, slowToBound } from './publish-bound.ts';
 import { measureReminders } from './reminder-load.ts';
-import { measureSteady } from './steady-load.ts';
+import { measureSteady, STEADY_SECONDS } from './steady-load.ts';
 import { faultsOf } from './steady-verdict.ts';
 import { measureStreamOverload } from './stream-overload.ts';
 
-/** Single events a second. The row then takes about half an hour. */
-const STEADY_RATE = 60;
+/** The rate is of single events. Its full load exceeds the bound on publishes. */
+const WHOLE_STAGE = { rate: 60, seconds: STEADY_SECONDS };
 const REMINDERS = { perDay: 1_000_000, cancelledPercent: 33, seconds: 900 * BENCH_SIZE };
-const SECONDS = 30;
-const SETTLING_MS = 240_000;
+const DEFAULTS = { seconds: 30, consumers: {}, settlingMs: 240_000 };
 const push = { kind: 'push' };
 const follow = { kind: 'follow' };
 const work = { kind: 'work' };
@@ -95,7 +95,7 @@ function* rows() {
   const live =
     (load) =>
     ({ seed }) =>
-      measureLive({ seconds: SECONDS, consumers: {}, settlingMs: SETTLING_MS, ...load, seed });
+      measureLive(shortenToBound({ ...DEFAULTS, ...load, seed }));
   for (const [name, load] of Object.entries(LOADS)) yield [`capacity: ${name}`, live(load)];
   for (const [rate, seconds] of Object.entries(COMPARED_SECONDS))
     for (const [name, way] of Object.entries(WAYS))
@@ -121,10 +121,11 @@ function* rows() {
 }
 
 async function measureWholeStage({ seed }) {
-  const figures = await measureSteady({ seed, rate: STEADY_RATE });
+  const { rate } = slowToBound(WHOLE_STAGE);
+  const figures = await measureSteady({ seed, rate });
   const faults = faultsOf(figures);
   if (faults.length > 0) throw new Error(`${faults.join('; ')}: ${JSON.stringify(figures)}`);
-  return figures;
+  return { 'single events/s': rate, ...figures };
 }
 
 export const CAPACITY_ROWS = Object.fromEntries(rows());

@@ -7,6 +7,7 @@ import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts
 import { decodeBatch, encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { connectClient, invokeApp, runTicking, startApp } from './api-function.ts';
 import { type Arrivals, sendAtRandom } from './arrivals.ts';
+import { shortenToBound } from './publish-bound.ts';
 import { percentiles, setFunction } from './push-rows.ts';
 import { worstOfSeeds } from './seeds.ts';
 import { createStage, type Stage } from './stage.ts';
@@ -59,7 +60,9 @@ export const FAILURE_ROWS = Object.fromEntries(
     `failures: ${by}, ${source}, ${rate} a second, ${percent}% ${outcome}`,
     ({ seed: first }) =>
       worstOfSeeds({ first, isHigherBetter: (name) => name === 'jobs/s' }, (seed) =>
-        measureFailures({ by, source, rate, percent, outcome, seed, seconds: SECONDS }),
+        measureFailures(
+          shortenToBound({ by, source, rate, percent, outcome, seed, seconds: SECONDS }),
+        ),
       ),
   ]),
 );

@@ -1,11 +1,10 @@
 /** Whether consumers keep up with single events. Each row reports the worst of its seeds. */
 import { type LiveLoad, measureLive } from './live-load.ts';
+import { shortenToBound } from './publish-bound.ts';
 import { worstOfSeeds } from './seeds.ts';
 
 /** Three runs of `maintain` begin in this time. */
 const SECONDS = 160;
-/** For each seed. A faster load ends sooner, so that a row takes a few minutes. */
-const PUBLISHES_MAX = 120_000;
 const push = { kind: 'push' };
 const follow = { kind: 'follow' };
 const work = { kind: 'work' };
@@ -63,7 +62,7 @@ export const LIVE_ROWS = Object.fromEntries(
     `live: ${name}`,
     ({ seed: first }) =>
       worstOfSeeds({ first, isHigherBetter: (figure) => figure.endsWith('events/s') }, (seed) =>
-        measureLive({ seconds: Math.min(SECONDS, PUBLISHES_MAX / load.rate), ...load, seed }),
+        measureLive(shortenToBound({ seconds: SECONDS, ...load, seed })),
       ),
   ]),
 );

@@ -9,6 +9,7 @@ import { RETENTION_MS, SteadyStream } from './steady-stream.ts';
 const MINUTE_MS = 60_000;
 /** A stream's first collection comes up to two hours after its first seal, and then one every hour. */
 const MINUTES = 210;
+export const STEADY_SECONDS = 60 * MINUTES;
 const SPIKE = { minute: 120, factor: 5 };
 /** What is stored rises and falls each hour, so it is compared at the same point of two cycles. */
 const COMPARED_MINUTES = 10;
@@ -62,7 +63,7 @@ class SteadyRun {
     await this.#watchStores();
     const spike = { seed: seed + 500, factor: SPIKE.factor - 1, seconds: 60 };
     await Promise.all([
-      this.#send({ seed, factor: 1, seconds: 60 * MINUTES }),
+      this.#send({ seed, factor: 1, seconds: STEADY_SECONDS }),
       this.#stage.sleep(SPIKE.minute * MINUTE_MS).then(() => this.#send(spike)),
       this.#sample(),
     ]);
