@@ -6,7 +6,6 @@ import { readAnswer } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { clientOf, fetchOf, offsets } from '../../support/client/client-api.ts';
 import { declareGroup, GROUP } from '../../support/groups/group-steps.ts';
-import { describeAnswer } from '../../support/http/described-answer.ts';
 import { createFetchApp } from '../../support/http/fetch-app.ts';
 import { createStream, publish, STREAM } from '../../support/publish/publish-steps.ts';
 import { ok } from '../../support/queues/queue-steps.ts';
@@ -33,7 +32,6 @@ async function receiveBoth(api, path, id = 'r') {
   });
 
   expect(binary.headers.get('content-type')).toBe(BINARY_CLAIM_TYPE);
-  expect(describeAnswer(line, binary).faults).toEqual([]);
   expect(fromFrames).toEqual(fromJson);
   return { ...fromFrames, text: Buffer.from(binary.bytes).toString('latin1') };
 }

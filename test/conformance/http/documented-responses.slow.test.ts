@@ -321,15 +321,7 @@ const PREVIEW_REQUESTS: readonly Request[] = [
   ]),
 ];
 
-const FRAMED_RECEIVES: readonly Request[] = REQUESTS.filter(({ line }) =>
-  line.endsWith('/receive'),
-).map(({ line, call }) => ({
-  line,
-  call: { ...call, headers: { ...call?.headers, accept: 'application/vnd.varve.claim' } },
-}));
-
 const ALL_REQUESTS: readonly Request[] = [
-  ...FRAMED_RECEIVES,
   ...PREVIEW_REQUESTS,
   ...POLICY_REQUESTS,
   ...SCHEDULE_REQUESTS,

@@ -83,3 +83,11 @@ test('IN22: the reference and the console show the defaults of a body', () => {
     'backoff.cap': '5m',
   });
 });
+
+test('IN22: a receive lists only JSON, so that a generated client returns its fields', () => {
+  const types = Object.entries(paths)
+    .filter(([path]) => path.endsWith('/receive'))
+    .flatMap(([, { post }]) => Object.keys(post.responses[200].content));
+
+  expect([...new Set(types)]).toEqual(['application/json']);
+});

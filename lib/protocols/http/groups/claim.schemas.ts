@@ -235,13 +235,8 @@ export const delivered = lazy(() =>
     .meta({ id: 'DeliveredMessage', ...ONE_BODY }),
 );
 
-export const binaryClaim = lazy(() =>
-  z.string().meta({
-    format: 'binary',
-    description:
-      'JSON text, a zero byte, and frames of records as in a binary read. In place of `messages`, the JSON has their `count`, and `redeliveries`: the `offset`, `attempt` and `delays` of each message that was delivered before. If the frames hold fewer messages than `count`, the response is truncated.',
-  }),
-);
+export const BINARY_CLAIM_FORM =
+  'It is JSON text, a zero byte, and frames of records as in a binary read. In place of `messages`, the JSON has their `count`, and `redeliveries`: the `offset`, `attempt` and `delays` of each message that was delivered before. If the frames hold fewer messages than `count`, the response is truncated.';
 
 const committed = () => offsetValue('The group’s committed offset.');
 

@@ -28,7 +28,7 @@ import type { Route } from '../shared/route.ts';
 import { defineRoute, json, noContent, rawResponse } from '../shared/route.ts';
 import {
   acknowledgeClaimSchema,
-  binaryClaim,
+  BINARY_CLAIM_FORM,
   extendClaimSchema,
   extended,
   leaveQuery,
@@ -93,11 +93,9 @@ export function claimRoutes<Reference>(target: ClaimTarget<Reference>): Route[] 
       }),
       response: rawResponse({
         200: {
-          description: `A batch, possibly empty. If \`Accept\` names \`${BINARY_CLAIM_TYPE}\`, a batch with messages has that form.`,
-          content: {
-            'application/json': { schema: lazy(target.receivedSchema) },
-            [BINARY_CLAIM_TYPE]: { schema: binaryClaim },
-          },
+          description: `A batch, possibly empty. If \`Accept\` names \`${BINARY_CLAIM_TYPE}\`, a batch with messages has that type instead. ${BINARY_CLAIM_FORM}`,
+          // With a second type, a generated client would make every caller tell the two apart.
+          content: { 'application/json': { schema: lazy(target.receivedSchema) } },
         },
       }),
       errors: [...target.errors, 'claim_lost', 'too_many_claims', 'push_enabled', 'not_acceptable'],
