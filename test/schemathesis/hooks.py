@@ -454,6 +454,8 @@ def keep_positions_near(asked):
     for name in ("offsets", "original_offsets") if isinstance(asked, dict) else ():
         if isinstance(asked.get(name), list):
             asked[name] = [offset % 1_000_000_000 for offset in asked[name]]
+        elif isinstance(asked.get(name), str):
+            asked[name] = re.sub(r"\d{10,}", "0", asked[name])
     if isinstance(asked, dict) and re.fullmatch(r"\d{15,}", str(asked.get("until"))):
         # Nor may a time be after the year 9999.
         asked["until"] = "2020-01-01T00:00:00Z"
@@ -773,7 +775,15 @@ def name_publishes_whole(case):
     delay_once(query)
     if DELAYS & set(query):
         query.pop("expected_offset", None)
+    drop_unfit_fields(case)
     give_one_kind_of_key(case, envelope.get("messages", []))
+
+
+def drop_unfit_fields(case):
+    """Only a body of plain JSON has fields to name, and a key is given once."""
+    if case.media_type not in ("application/json", "application/x-ndjson") or "key" in case.query:
+        for option in ("key_field", "messages_field"):
+            case.query.pop(option, None)
 
 
 KEY_NUMBERS = itertools.count()
