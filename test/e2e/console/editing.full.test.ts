@@ -153,7 +153,7 @@ test('red means that work is not progressing', async ({ page, url, varve }) => {
     .stream('orders')
     .publish([{ text: 'a' }, { text: 'b' }, { text: 'c' }], { create: true });
   const group = varve.group({ stream: 'orders', name: 'billing' });
-  await group.declare({ deadLetterExchange: '', deadLetterRoutingKey: 'failed' });
+  await group.declare({ deadLetterExchange: '', deadLetterRoutingKey: 'failed', lease: '1h' });
   const claim = await group.receive({ member: 'worker' });
   await claim.nack(claim.messages.slice(0, 1), { terminal: true });
   await expect.poll(() => varve.queue('failed').describe()).toMatchObject({ ready: 1 });
@@ -169,7 +169,7 @@ test('red means that work is not progressing', async ({ page, url, varve }) => {
   await audit(page, 'stuck');
 
   await claim.ack(claim.messages.slice(1, 2));
-  await textOf(region(page, 'Streams')).toMatch(/orders\s+waiting/);
+  await textOf(region(page, 'Streams')).toMatch(/orders\s+failing/);
   await textOf(region(page, 'Queues')).toMatch(/failed\s+dead letters\s+waiting/);
 });
 

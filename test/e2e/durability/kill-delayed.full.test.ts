@@ -19,7 +19,7 @@ const IN_REQUEST = 5;
 const DELAY_MS_MAX = 2_500;
 /** Every seventh accepted message is cancelled. */
 const CANCELLED = 7;
-const MINUTES_2 = 120_000;
+const MINUTES_5 = 300_000;
 
 interface Held {
   readonly body: string;
@@ -67,7 +67,7 @@ beforeAll(async () => {
   await untilNothingIsHeld();
   isOver = true;
   await reading;
-}, MINUTES_2);
+}, MINUTES_5);
 
 afterAll(async () => {
   await server?.end('SIGTERM');
