@@ -4,15 +4,17 @@ import { publishMessages } from '../../../lib/services/publish/publish-messages.
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { REGISTRY, TOMBSTONES } from '../../../lib/stores/aws/shared/table-key.ts';
 import { batchOf } from '../../support/batches.ts';
+import { BENCH_SIZE } from './bench-size.ts';
 import { createStage, type Stage } from './stage.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const AFTER_MS = 20 * HOUR_MS;
+const STREAMS = Math.round(20_000 * BENCH_SIZE);
 const LOGS = Array.from({ length: 10 }, (_, at) => `log${at}`);
 
 export const EXPIRY_ROWS = {
-  'delete_after: 100 000 streams at once': ({ seed }) => measureExpiry(seed, 100_000),
+  [`delete_after: ${STREAMS} streams at once`]: ({ seed }) => measureExpiry(seed, STREAMS),
 };
 
 export function measureExpiry(seed: number, streams: number): Promise<object> {
