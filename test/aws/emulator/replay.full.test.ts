@@ -2,7 +2,6 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { loadDrafts } from '../../../lib/stores/aws/segments/draft-list.ts';
 import {
   loadKeyIndexes,
   UNINDEXED_PIECES_MAX,
@@ -57,12 +56,7 @@ test('T24: a rebuild and a key’s history take a tenth of the requests, and nee
   expect(await readBoth()).toBeLessThan(sent.length / 10);
   await objects.deleteMany(await drafts());
   expect(await readBoth()).toBeGreaterThanOrEqual(sent.length);
-  // On a busy machine, one run has too little time to read every chunk.
-  const redraft = async () => {
-    await maintain();
-    expect((await loadDrafts(table, streamId)).redo).toEqual([]);
-  };
-  await vi.waitFor(redraft, { timeout: 240_000, interval: 2_000 });
+  await maintain();
   expect(await readBoth()).toBeLessThan(sent.length / 10);
   await table.delete({ key: draftListKey(streamId) }, 'hint');
   expect(await readBoth()).toBeGreaterThanOrEqual(sent.length);

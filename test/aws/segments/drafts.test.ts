@@ -148,6 +148,19 @@ test.for(Object.keys(DAMAGE))(
   },
 );
 
+test('T24: one read has every missing draft built again', async () => {
+  const rig = await openStream();
+  for (const count of [512, 128]) await rig.publish(count).then(() => rig.pass(MINUTE_MS));
+  expect(await rig.drafts()).toHaveLength(2);
+  await rig.objects.deleteMany(rig.large());
+
+  expect((await rig.costOfRead()).texts).toEqual(textsOf(rig.sent));
+
+  expect(await rig.drafts()).toEqual([]);
+  await rig.pass(MINUTE_MS);
+  expect((await rig.drafts()).at(-1).end).toBeGreaterThan(512);
+});
+
 test('T24: a segment with a damaged draft is packed from its chunks', async () => {
   const rig = await openStream();
   await rig.publish(128);

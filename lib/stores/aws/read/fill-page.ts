@@ -72,7 +72,8 @@ async function fromDraft({ context, tail, page }: PageRead): Promise<SourceResul
   const [draft, ...later] = await draftsFrom(context, tail, page.next);
   if (draft === undefined) return ABSENT;
   if (draft.base > page.next) return { kind: 'absent', until: draft.base };
-  return (await addDraft(context, page, [draft, ...later])) ? ADDED : ABSENT;
+  const isAdded = await addDraft(context, page, [draft, ...later]);
+  return isAdded ? ADDED : { kind: 'absent', until: draft.end };
 }
 
 /** Adds the chunks below `until`, where a draft takes over. */
