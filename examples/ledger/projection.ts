@@ -86,11 +86,11 @@ export async function openProjection<State>(name: string): Promise<Projection<St
 
   const loadSource = database.prepare('SELECT source FROM sources WHERE stream = ?');
   const load = database.prepare('SELECT state, source FROM model WHERE key = ?');
-  // An offset that comes again with another timestamp belonged to an event that the stream has lost.
   const markSeen = database.prepare('INSERT OR IGNORE INTO seen VALUES (:source, :offset, :time)');
-  const findLost = database.prepare(
-    'SELECT 1 FROM seen WHERE source = :source AND applied = :offset AND time <> :time',
-  );
+  // An offset keeps its timestamp, and timestamps never decrease. A seen event that contradicts that has been lost.
+  const findLost = database.prepare(`SELECT 1 FROM
+    (SELECT * FROM seen WHERE source = :source AND applied >= :offset ORDER BY applied LIMIT 1)
+    WHERE time < :time OR (applied = :offset AND time <> :time)`);
   // One write stores the state with its offset, and ignores an event that is delivered again.
   const save = database.prepare(`INSERT INTO model VALUES (:key, :state, :offset, :source)
     ON CONFLICT DO UPDATE SET state = :state, applied = :offset, source = coalesce(:source, source)

@@ -8,7 +8,7 @@ if (name === undefined) throw new Error('name the new model, as in: node rebuild
 const model = await openProjection<number>(name);
 await model.checkAllSources();
 
-// Reading the model's last event again shows whether the stream still has it.
+// Reading the last event of the previous run again shows whether the stream still has it.
 const from = Math.max(model.next() - 1, 0);
 const pages = accounts.pages({ from, ifStreamId: model.streamId, onFuture: 'error' });
 for await (const page of pages) {
