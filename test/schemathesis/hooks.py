@@ -781,7 +781,9 @@ def name_publishes_whole(case):
 
 def drop_unfit_fields(case):
     """Only a body of plain JSON has fields to name, and a key is given once."""
-    if case.media_type not in ("application/json", "application/x-ndjson") or "key" in case.query:
+    has_body = not isinstance(case.body, NotSet) and bool(case.body)
+    is_json = has_body and case.media_type in ("application/json", "application/x-ndjson")
+    if not is_json or "key" in case.query:
         for option in ("key_field", "messages_field"):
             case.query.pop(option, None)
 
